@@ -44,6 +44,8 @@ export const METADATA_DIRECTORY = 'metadata';
  * In the backend: describes damage that was found. While this file exists, the store does not open.
  */
 export const DAMAGE_NOTE = 'DAMAGED';
+/** In the backend: how many purges the metadata must know of. It may be deleted. */
+export const PURGE_MARK = 'PURGES';
 /** In the backend: its length is the number of starts since the last clean shutdown. */
 export const START_COUNT = 'STARTS';
 /**

@@ -231,8 +231,8 @@ class SimDatabase implements Database {
   async writeTables(): Promise<undefined> {}
 
   async visitAll({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
-    // The first visit only looks for the last key.
-    const isLoading = gte[0] === BUCKET_PREFIXES.key && this.#keyVisits++ > 0;
+    // The first visit only looks for the last key, and some others for single records.
+    const isLoading = gte[0] === BUCKET_PREFIXES.key && lt.length === 1 && this.#keyVisits++ > 0;
     if (isLoading) await this.#disk.whenLoaded(this.#life);
     visitRange(this.#records.view(), { gte, lt }, visit);
   }

@@ -1,6 +1,6 @@
 /**
  * A database whose records are checked from end to end: each gets its checksum on the way in, and is
- * verified on every way out. Two totals show records that have vanished: the number of those in the key
+ * verified on every way out. Two totals show records that have vanished or returned: the number of those in the key
  * bucket, and the combined checksums of all other buckets.
  */
 import { errorText } from '../../base/errors.js';
@@ -12,11 +12,12 @@ import {
   LOCAL_PREFIX,
   localKey,
 } from './buckets.js';
-import { BackendCorruptError, RecordDamagedError, RecordsMissingError } from './errors.js';
+import { BackendCorruptError, RecordCountError, RecordDamagedError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { decodeNumber } from './numbers.js';
+import { decodePurges, PURGES_KEY } from './purges.js';
 import { HEADER_BYTES, isBare, RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import type { SplitDatabase } from './split-database.js';
@@ -31,6 +32,14 @@ export const SUM_KEY = localKey('sum');
  * key bucket may lack their checksum; it is empty when none does.
  */
 export const BARE_FROM_KEY = localKey('bare-from');
+/**
+ * The checksum and then the key of the last record that was put into the key bucket. The revisions of another
+ * cluster have the same keys, but not the same values.
+ */
+export const NEWEST_KEY = localKey('newest');
+export const CHECKSUM_BYTES = 4;
+/** The prefix of the bucket, a revision, and the mark of a deletion. */
+const MAX_REVISION_KEY_BYTES = 19;
 
 /** Larger values get a buffer of their own. */
 const SCRATCH_BYTES = 256 << 10;
@@ -52,8 +61,10 @@ export class CheckedDatabase implements KeyValueStore {
   readonly inner: SplitDatabase;
   readonly #checksums = new RecordChecksums();
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+  /** The value of {@link NEWEST_KEY} for the open batch. */
+  readonly #newest = Buffer.alloc(CHECKSUM_BYTES + MAX_REVISION_KEY_BYTES);
   #sum = 0;
-  #countAtOpen = 0;
+  #countAtOpen: number | undefined;
   /** Fixed while it is open, since a view may be older than a record's checksum. */
   #mayHaveBare = false;
   /** The number of records in the key bucket was kept by this format from the beginning. */
@@ -65,10 +76,11 @@ export class CheckedDatabase implements KeyValueStore {
   }
 
   /**
-   * Verifies the small buckets as a whole. Call it before anything is written.
+   * Verifies the small buckets as a whole, and that the revisions and the metadata belong together. Call it before
+   * anything is written. For `markedPurges`, see purges.ts.
    * @throws BackendCorruptError
    */
-  async load(): Promise<void> {
+  async load(markedPurges = 0): Promise<void> {
     const bareFrom = this.getSync(BARE_FROM_KEY);
     this.isCountExact = bareFrom === undefined;
     this.#mayHaveBare = bareFrom !== undefined && bareFrom.length > 0;
@@ -80,10 +92,50 @@ export class CheckedDatabase implements KeyValueStore {
         sum ^= storedChecksum(source, start - HEADER_BYTES);
       });
     }
-    if (sum === this.#sum) return;
+    if (sum !== this.#sum) {
+      throw new BackendCorruptError(
+        'backend: a lease, user, member or setting is missing or outdated',
+      );
+    }
+    await this.#checkNewest();
+    await this.#checkPurges(markedPurges);
+  }
+
+  async #checkNewest(): Promise<void> {
+    const newest = this.getSync(NEWEST_KEY);
+    if (newest === undefined) return;
+    const found = await this.#checksumInTables(newest.subarray(CHECKSUM_BYTES));
+    if (found === undefined || found === newest.readUInt32LE()) return;
     throw new BackendCorruptError(
-      'backend: a lease, user, member or setting is missing or outdated',
+      'backend: the revisions and the metadata are of different stores',
     );
+  }
+
+  async #checkPurges(markedPurges: number): Promise<void> {
+    const { count, keys } = decodePurges(this.getSync(PURGES_KEY));
+    for (const key of keys) {
+      if ((await this.#checksumInTables(key)) === undefined) continue;
+      throw new BackendCorruptError(
+        'backend: deleted records of keys are back: the revisions are older than the metadata',
+      );
+    }
+    if (markedPurges <= count) return;
+    if (!this.isCountExact) {
+      throw new BackendCorruptError('backend: the metadata is older than a purge of the revisions');
+    }
+    // If the metadata has listed all that was purged since, the WAL can bring it up to date.
+    await this.visitAll(prefixedRange('key'), () => {});
+  }
+
+  /** Undefined if the key bucket lacks the record. This bypasses LevelDB, which a damaged table can crash. */
+  async #checksumInTables(key: Buffer): Promise<number | undefined> {
+    let checksum: number | undefined;
+    const range = { gte: key, lt: Buffer.concat([key, Buffer.alloc(1)]) };
+    await this.inner.visitAll(range, (name, source, start, end) => {
+      const isBareValue = this.#valueStart(KEY_PREFIX, name, 0, source, start, end) === start;
+      checksum = isBareValue ? 0 : storedChecksum(source, start);
+    });
+    return checksum;
   }
 
   getSync(key: Buffer): Buffer | undefined {
@@ -145,6 +197,7 @@ export class CheckedDatabase implements KeyValueStore {
     const batch = this.inner.batch();
     const written = new Map<string, number>();
     let sum = this.#sum;
+    let newestBytes = 0;
     const replace = (key: Buffer, checksum: number): void => {
       const name = key.toString('latin1');
       sum ^= checksum ^ (written.get(name) ?? this.#checksumOf(key));
@@ -155,6 +208,11 @@ export class CheckedDatabase implements KeyValueStore {
       const stored = this.#withChecksum(key, value);
       batch.put(key, stored);
       if (isSmall(prefix)) replace(key, storedChecksum(stored));
+      else if (prefix === KEY_PREFIX && key.length <= MAX_REVISION_KEY_BYTES) {
+        this.#newest.writeUInt32LE(storedChecksum(stored));
+        this.#newest.set(key, CHECKSUM_BYTES);
+        newestBytes = CHECKSUM_BYTES + key.length;
+      }
     };
     return {
       put,
@@ -163,6 +221,7 @@ export class CheckedDatabase implements KeyValueStore {
         if (isSmall(key[0] as number)) replace(key, 0);
       },
       write: async () => {
+        if (newestBytes > 0) put(NEWEST_KEY, this.#newest.subarray(0, newestBytes));
         if (sum !== this.#sum) {
           const value = Buffer.allocUnsafe(4);
           value.writeInt32LE(sum);
@@ -211,7 +270,8 @@ export class CheckedDatabase implements KeyValueStore {
 
   async visitAll(range: StoreRange, visit: RecordVisitor): Promise<void> {
     const isWhole = range.gte.length === 1 && range.lt.length === 1;
-    const checked = this.#checked(range.gte[0] as number, isWhole ? this.#countAtOpen : 0, visit);
+    const count = isWhole ? this.#countAtOpen : undefined;
+    const checked = this.#checked(range.gte[0] as number, count, visit);
     try {
       await this.inner.visitAll(range, checked.visit);
       checked.end();
@@ -220,27 +280,28 @@ export class CheckedDatabase implements KeyValueStore {
     }
   }
 
-  #liveCount(): number {
-    if (!this.isCountExact) return 0;
+  #liveCount(): number | undefined {
+    if (!this.isCountExact) return undefined;
     return decodeNumber(this.getSync(localKey(LIVE_KEY))?.subarray(0, 8));
   }
 
-  /** Verifies what it passes on, and at its end that the key bucket had at least `count` records. */
+  /** Verifies what it passes on, and at its end that the key bucket had `count` records, if that is known. */
   #checked(
     prefix: number,
-    count: number,
+    count: number | undefined,
     visit: RecordVisitor,
     skipsChecksums = false,
   ): { visit: RecordVisitor; end(): void } {
-    let missing = prefix === KEY_PREFIX ? count : 0;
+    let found = 0;
     return {
       visit: (key, source, start, end) => {
-        missing--;
+        found++;
         if (skipsChecksums) visit(key, source, Math.min(start + HEADER_BYTES, end), end);
         else visit(key, source, this.#valueStart(prefix, key, 0, source, start, end), end);
       },
       end() {
-        if (missing > 0) throw new RecordsMissingError(missing);
+        if (prefix !== KEY_PREFIX || count === undefined || found === count) return;
+        throw new RecordCountError(found, count);
       },
     };
   }
@@ -258,7 +319,7 @@ export class CheckedDatabase implements KeyValueStore {
   async *#visitFrozen(
     visit: FrozenFiles['visit'],
     bucket: BucketName,
-    count: number,
+    count: number | undefined,
     visitor: RecordVisitor,
     needsOnlySizes: boolean,
   ): AsyncGenerator<void> {

@@ -29,10 +29,14 @@ export class RecordDamagedError extends BackendCorruptError {
   }
 }
 
-/** The key bucket has fewer records than were written to it. */
-export class RecordsMissingError extends BackendCorruptError {
-  constructor(count: number) {
-    super(`backend: ${count} record(s) of keys are missing`);
+/** The key bucket has fewer or more records than the metadata has counted. */
+export class RecordCountError extends BackendCorruptError {
+  constructor(found: number, counted: number) {
+    super(
+      found < counted
+        ? `backend: ${counted - found} record(s) of keys are missing`
+        : `backend: ${found - counted} deleted record(s) of keys are back`,
+    );
   }
 }
 

@@ -23,6 +23,7 @@ import type { Database } from './database.js';
 import { BackendCorruptError, BackendFormatError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
+import { PurgeTraces } from './purges.js';
 import { RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange } from './scan.js';
 import { SplitDatabase, type SplitDependencies } from './split-database.js';
@@ -81,10 +82,11 @@ export async function openInFormat(
     }
     metadata = await open(metadataPath);
     if (format < DATA_FORMAT) await migrate({ path, format, logger }, revisions, metadata);
+    const purges = new PurgeTraces(disk, path);
     const checked = new CheckedDatabase(
-      await SplitDatabase.open(revisions, metadata, dependencies),
+      await SplitDatabase.open(revisions, metadata, { ...dependencies, purges }),
     );
-    await checked.load();
+    await checked.load(await purges.readMark());
     return checked;
   } catch (error) {
     await Promise.allSettled([metadata?.close()]);

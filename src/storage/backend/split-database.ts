@@ -8,6 +8,7 @@ import { BackendClosedError, BackendCorruptError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
+import type { PurgeTraces } from './purges.js';
 import { RevisionBatch } from './revision-batch.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import { joinFrozen, withChanges, withoutDeleted } from './split-views.js';
@@ -64,6 +65,7 @@ export class SplitDatabase implements KeyValueStore {
   /** Called when a write or sync has failed. The content on disk is unknown then, and all later writes fail. */
   onFailure: (cause: unknown) => void = () => {};
   readonly #records: CommitRecords;
+  readonly #purges: PurgeTraces;
   readonly #clock: Clock;
   readonly #limits: CommitLimits;
   /** Held by whatever writes to one of the databases. */
@@ -83,8 +85,9 @@ export class SplitDatabase implements KeyValueStore {
     revisions: Database,
     metadata: Database,
     records: CommitRecords,
-    { clock, limits }: SplitDependencies,
+    { clock, limits, purges }: SplitDependencies & { readonly purges: PurgeTraces },
   ) {
+    this.#purges = purges;
     this.#limits = limits;
     this.revisions = revisions;
     this.metadata = metadata;
@@ -101,7 +104,7 @@ export class SplitDatabase implements KeyValueStore {
   static async open(
     revisions: Database,
     metadata: Database,
-    dependencies: SplitDependencies,
+    dependencies: SplitDependencies & { readonly purges: PurgeTraces },
   ): Promise<SplitDatabase> {
     const records = new CommitRecords();
     await records.load(metadata);
@@ -280,8 +283,10 @@ export class SplitDatabase implements KeyValueStore {
   /** Returns whether that was all. */
   #purgeSome(range: StoreRange): Promise<boolean> {
     return this.#orFail(async () => {
-      if (this.#deletedIn(range).next().done) return true;
-      await this.#sync();
+      const first = this.#deletedIn(range).next();
+      if (first.done) return true;
+      await this.#commit();
+      await this.#purges.syncBeforePurge(this.metadata, first.value);
       const batch = this.revisions.batch();
       let deleted = this.#deleted;
       let purged: KeyChange[] = [];

@@ -1,7 +1,7 @@
 /** Creates, tracks and closes the consistent views of one database. */
 import { BUCKET_NAMES, type BucketName } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
-import { RecordsMissingError } from './errors.js';
+import { RecordCountError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import { type FrozenState, FrozenView } from './frozen-state.js';
 import { BackendView, type ScanRange, type SnapshotPosition } from './scan.js';
@@ -47,7 +47,7 @@ export class Views {
     });
   }
 
-  /** @throws RecordsMissingError if the key bucket has fewer records than it should */
+  /** @throws RecordCountError if the key bucket has fewer or more records than it should */
   async checkComplete(): Promise<void> {
     const state = await this.#freezeView(new Map([['key', {}]]));
     try {
@@ -64,8 +64,8 @@ export class Views {
         if (error !== null) return reject(error);
         const { liveRecords } = queue.flushed;
         const checkCount = (count: number): void => {
-          if (!database.isCountExact || count >= liveRecords) return;
-          const damage = new RecordsMissingError(liveRecords - count);
+          if (!database.isCountExact || count === liveRecords) return;
+          const damage = new RecordCountError(count, liveRecords);
           database.onDamage(damage);
           throw damage;
         };
