@@ -3,13 +3,11 @@
  * out other processes. The open files are passed on to the plan.
  */
 
-import { join } from 'node:path';
 import { EMPTY_REVISION } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
-import { DATABASE, type Layout } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { CorruptStoreError } from '../mvcc/index.js';
-import { logMismatch } from '../recovery/directory/log-mismatch.js';
+import { checkConsistency, checkNeverHadLog } from '../recovery/directory/log-checks.js';
 import { hasOwnData, isBehindLog } from '../recovery/migration/take-over.js';
 import type { RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase } from '../server/member-marker.js';
@@ -18,22 +16,10 @@ import { recoverStagedBackend } from '../server/snapshots/index.js';
 import { clusterIdOf } from '../server/state/initial-cluster.js';
 import type { MemberAddress } from '../server/state/log-membership.js';
 import { type MemberState, openBackend, restoreState } from '../server/state/state.js';
-import {
-  assertNotInUse,
-  type Backend,
-  BackendCorruptError,
-  damageBehind,
-} from '../storage/backend/index.js';
+import { assertNotInUse, type Backend, damageBehind } from '../storage/backend/index.js';
 import { readWholeFile } from '../storage/disk.js';
 import { makeDurableDirectory } from '../storage/make-directory.js';
-import {
-  listSegments,
-  syncMarkPath,
-  WalDirectoryError,
-  WalError,
-  WalFailedError,
-  walExists,
-} from '../storage/wal/index.js';
+import { listSegments, WalError, WalFailedError, walExists } from '../storage/wal/index.js';
 import type { Start } from './context.js';
 import {
   type BlankDirectory,
@@ -49,7 +35,7 @@ import { checkForceToken, forceTokenOf } from './force-token.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
-import { MissingStoreError, StoreRepair } from './repair/store-repair.js';
+import { StoreRepair } from './repair/store-repair.js';
 
 export interface OpenBackend {
   readonly backend: Backend;
@@ -178,7 +164,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
   const { options, layout, disk } = start;
   const { backend, failed } = opened;
   if (!(await walExists(disk, layout.walDirectory))) {
-    await checkNeverHadLog(backend, start);
+    await checkNeverHadLog(backend.consistentIndex, layout, disk);
     return { ...opened, kind: 'blank', hasOtherBootstrap: false };
   }
   const log = await reopenLog(backend.consistentIndex, { ...start, failed });
@@ -189,7 +175,12 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       const hasOtherBootstrap = !start.flags.isExisting && clusterIdOf(options) !== log.clusterId;
       return { ...opened, kind: 'blank', hasOtherBootstrap };
     }
-    checkConsistency(log, backend, layout);
+    const { storage, snapshotIndex } = log;
+    checkConsistency(
+      { consistentIndex: backend.consistentIndex, term: backend.consistentTerm },
+      { snapshotIndex, lastIndex: storage.lastIndex(), termOf: (index) => storage.term(index) },
+      layout,
+    );
     state = await restoreState(options, start, backend, log.clusterId);
     const [exclusion, oldToken] = (await readExclusion(start))?.split('\n') ?? [];
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
@@ -248,46 +239,6 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
     hasOthers: log.peerUrls.length > 0,
     repair: new StoreRepair(log, damage, start),
   };
-}
-
-const FIND_LOG = 'if the WAL is in another directory, set --wal-dir and do nothing else';
-
-const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): string =>
-  `the backend ${backendPath} has applied entry ${consistentIndex}`;
-
-/**
- * Called when there is no WAL: throws if there was one. An empty backend does not rule that out,
- * because a member may have voted before it applied anything. The sync mark alone does not prove it
- * either: it stays in `--wal-dir` when the operator deletes the segments and empties the data
- * directory.
- */
-async function checkNeverHadLog(backend: Backend, { layout, disk }: Start): Promise<void> {
-  const { walDirectory, snapDirectory } = layout;
-  if (backend.consistentIndex > 0) {
-    const problem = `its WAL is missing: there is none in ${walDirectory}`;
-    throw new WalDirectoryError(`${positionText(backend, layout)}, but ${problem}; ${FIND_LOG}`);
-  }
-  const hasJoined = await disk.exists(join(snapDirectory, DATABASE));
-  if (!hasJoined || !(await disk.exists(syncMarkPath(walDirectory)))) return;
-  throw new WalDirectoryError(`wal: the files of the WAL are missing: in ${walDirectory}`);
-}
-
-/** Throws if the backend does not belong to the log. */
-function checkConsistency(
-  { storage, snapshotIndex }: RaftLog,
-  backend: Backend,
-  layout: Layout,
-): void {
-  const mismatch = logMismatch(backend, {
-    snapshotIndex,
-    lastIndex: storage.lastIndex(),
-    termOf: (index) => storage.term(index),
-  });
-  if (mismatch === undefined) return;
-  const text = `${positionText(backend, layout)}, but the WAL ${layout.walDirectory} ${mismatch}`;
-  if (backend.consistentIndex === 0) throw new MissingStoreError(text);
-  if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
-  throw new WalDirectoryError(`${text}; ${FIND_LOG}`);
 }
 
 /** `--bootstrap-defrag-threshold-megabytes`: frees the space of deleted records if there is enough of it. */

@@ -54,7 +54,7 @@ export const ETCDUTL: Program<UtlContext> = {
           load: async () => (await import('./snapshot.js')).snapshot,
         },
         verify: {
-          summary: "Checks the checksums of a member's store",
+          summary: "Checks a member's store and WAL for damage",
           isAddition: true,
           load: async () => (await import('./verify.js')).verify,
         },

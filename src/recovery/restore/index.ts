@@ -13,4 +13,3 @@ export { hashKvOfFile } from './file-hash.js';
 export type { RestoreDependencies, RestoreOptions } from './restore-snapshot.js';
 export { restoreSnapshot } from './restore-snapshot.js';
 export { type SnapshotStatus, snapshotStatus } from './status.js';
-export { verifyStore } from './verify.js';

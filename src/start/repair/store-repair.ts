@@ -5,9 +5,10 @@ import { invariant } from '../../base/invariant.js';
 import { memberLayoutOf } from '../../base/layout.js';
 import type { Entry } from '../../raft/index.js';
 import { Replay } from '../../recovery/backup/replay.js';
+import { MissingStoreError } from '../../recovery/directory/log-checks.js';
 import { saveConfState } from '../../server/raft-node.js';
 import { consistentIndexOf } from '../../server/snapshots/recovery.js';
-import { Backend, BackendCorruptError } from '../../storage/backend/index.js';
+import { Backend } from '../../storage/backend/index.js';
 import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { readEntries, WalDirectoryError, WalError } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
@@ -19,9 +20,6 @@ import type { OwnLog, StoreCopy } from './own-log.js';
 
 /** At most this much of the WAL is in memory at a time. */
 const REPLAYED_BYTES = 32 << 20;
-
-/** The store is empty, although the WAL begins after its first entry. */
-export class MissingStoreError extends BackendCorruptError {}
 
 /**
  * Replaces a damaged or missing store while the member is closed. Its log and vote stay, so it keeps

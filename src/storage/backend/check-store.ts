@@ -1,9 +1,14 @@
 import { join } from 'node:path';
+import type { Clock } from '../../base/clock.js';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
+import { silentLogger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
+import { Backend } from './backend.js';
 import { FIRST_SPLIT_FORMAT, FORMAT_KEY } from './buckets.js';
+import { DryRunDisk } from './leveldb/dry-run.js';
 import { type CheckProgress, checkDirectory, visitTables } from './leveldb/index.js';
 import { decodeNumber } from './numbers.js';
+import type { SnapshotPosition } from './scan.js';
 
 /**
  * Verifies the tables of a store of any format, one of the revisions in each step. The store may be in use.
@@ -18,4 +23,24 @@ export async function* checkStore(disk: Disk, path: string): AsyncGenerator<Chec
     format = decodeNumber(source.subarray(start, start + 8));
   });
   if (format >= FIRST_SPLIT_FORMAT) for await (const _ of checkDirectory(disk, metadataPath));
+}
+
+/**
+ * Opens a store as a start does and counts its records, but changes no file. Resolves to its last entry. The result
+ * means nothing if the store was written to meanwhile.
+ * @throws BackendCorruptError, BackendFormatError
+ */
+export async function checkOpening(
+  path: string,
+  { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
+): Promise<SnapshotPosition> {
+  const dependencies = { disk: new DryRunDisk(disk), clock, logger: silentLogger };
+  const backend = await Backend.open({ path }, dependencies);
+  try {
+    await backend.visitAll('key', () => {});
+    return { consistentIndex: backend.consistentIndex, term: backend.consistentTerm };
+  } finally {
+    // It would only repeat the damage.
+    await backend.close().catch(() => {});
+  }
 }

@@ -14,7 +14,7 @@ export type { BackendDependencies, BackendOptions } from './backend.js';
 export { Backend } from './backend.js';
 export type { BucketName } from './buckets.js';
 export { BUCKET_NAMES, Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from './buckets.js';
-export { checkStore } from './check-store.js';
+export { checkOpening, checkStore } from './check-store.js';
 export { assertNoDamageNoted } from './damage-note.js';
 export {
   BackendClosedError,

@@ -55,6 +55,11 @@ export class DatabaseRemains {
     const logs = (await listLogs(disk, path)).filter(
       ({ number }) => number >= (manifest?.logNumber ?? 0),
     );
+    // Without this log, nothing shows that later ones continue the tables.
+    if (manifest?.logNumber && logs[0]?.number !== manifest.logNumber) {
+      this.damagedFiles.add(`${String(manifest.logNumber).padStart(6, '0')}.log`);
+      this.hasGap ||= logs.length > 0 && !this.#isStrict;
+    }
     for (const { name } of logs) {
       if (this.#isStrict && this.damagedFiles.size > 0) return;
       yield* this.#guarded(name, this.#ofLog(name));
@@ -113,30 +118,46 @@ export class DatabaseRemains {
   }
 
   async *#ofLog(name: string): AsyncGenerator<FoundWrite[]> {
-    let parts: Uint8Array[] | undefined;
-    for await (const chunk of readPastErrors(this.#disk, join(this.#path, name), CHUNK_BYTES)) {
-      for (const fragment of fragmentsOf(chunk)) {
-        if (fragment === undefined) {
-          this.damagedFiles.add(name);
-          if (this.#isStrict) return;
-          parts = undefined;
-          continue;
-        }
-        if (fragment.startsRecord) parts = [];
-        parts?.push(fragment.data);
-        if (!fragment.endsRecord || parts === undefined) continue;
-        const writes = writesOf(Buffer.concat(parts));
-        parts = undefined;
-        const sequence = writes[0]?.sequence;
-        if (sequence === undefined) continue;
-        if (sequence !== (this.#nextSequence ?? sequence)) {
-          this.damagedFiles.add(name);
-          if (this.#isStrict) return;
-          this.hasGap = true;
-        }
-        this.#nextSequence = sequence + writes.length;
-        yield writes;
+    for await (const writes of writesOfLog(this.#disk, join(this.#path, name))) {
+      if (writes === undefined) {
+        this.damagedFiles.add(name);
+        if (this.#isStrict) return;
+        continue;
       }
+      const sequence = writes[0]?.sequence;
+      if (sequence === undefined) continue;
+      if (sequence !== (this.#nextSequence ?? sequence)) {
+        this.damagedFiles.add(name);
+        if (this.#isStrict) return;
+        this.hasGap = true;
+      }
+      this.#nextSequence = sequence + writes.length;
+      yield writes;
+    }
+  }
+}
+
+/** The complete batches of a log. Undefined stands for damage between them. */
+export async function* writesOfLog(
+  disk: Disk,
+  path: string,
+): AsyncGenerator<FoundWrite[] | undefined> {
+  let parts: Uint8Array[] | undefined;
+  let isInDamage = false;
+  for await (const chunk of readPastErrors(disk, path, CHUNK_BYTES)) {
+    for (const fragment of fragmentsOf(chunk)) {
+      if (fragment === undefined && !isInDamage) yield undefined;
+      isInDamage = fragment === undefined;
+      if (fragment === undefined) {
+        parts = undefined;
+        continue;
+      }
+      if (fragment.startsRecord) parts = [];
+      parts?.push(fragment.data);
+      if (!fragment.endsRecord || parts === undefined) continue;
+      const batch = Buffer.concat(parts);
+      parts = undefined;
+      yield writesOf(batch);
     }
   }
 }

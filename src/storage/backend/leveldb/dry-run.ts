@@ -1,0 +1,263 @@
+/** Lets the code of a start run on a store without changing a file, and without LevelDB or its lock. */
+import { basename, join } from 'node:path';
+import { silentLogger } from '../../../base/logger.js';
+import { type Disk, type DiskFile, type OpenMode, readWholeFile } from '../../disk.js';
+import { BUCKET_PREFIXES } from '../buckets.js';
+import type { Database, DatabaseDisk, DatabaseOptions, Table } from '../database.js';
+import { BackendCorruptError, BackendError } from '../errors.js';
+import type { StoreBatch, StoreRange, StoreView } from '../key-value-store.js';
+import { listLogs, repairLogs } from './logs.js';
+import { type Manifest, ManifestReader } from './manifest.js';
+import { repairManifest } from './manifest-repair.js';
+import { writesOfLog } from './remains.js';
+import { checkTables } from './table-check.js';
+import { NewestRecords, type RecordVisitor } from './table-scan.js';
+import { walkTables } from './table-walk.js';
+
+/** See held-logs.ts. */
+const HELD_LOGS = 'held-logs';
+
+/** Remembers which files were truncated, removed or renamed, and discards all other changes. */
+export class DryRunDisk implements DatabaseDisk {
+  readonly #disk: Disk;
+  readonly #sizes = new Map<string, number>();
+  readonly #gone = new Set<string>();
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  readonly openDatabase = ({ path }: DatabaseOptions): Promise<Database> =>
+    DryRunDatabase.open(this, path);
+
+  async open(path: string, mode: OpenMode): Promise<DiskFile> {
+    const file = mode === 'create' ? undefined : await this.#disk.open(path, 'read');
+    const limit = (): number => this.#sizes.get(path) ?? Number.MAX_SAFE_INTEGER;
+    return {
+      write: (_bytes, _sizeBytes, _position, done) => queueMicrotask(() => done(null)),
+      writeThrough: (_bytes, _sizeBytes, _position, done) => queueMicrotask(() => done(null)),
+      sync: (done) => queueMicrotask(() => done(null)),
+      read: async (target, offset, sizeBytes, position) => {
+        const allowedBytes = Math.max(0, Math.min(sizeBytes, limit() - position));
+        return (await file?.read(target, offset, allowedBytes, position)) ?? 0;
+      },
+      truncate: async (sizeBytes) => void this.#sizes.set(path, sizeBytes),
+      sizeBytes: async () => Math.min((await file?.sizeBytes()) ?? 0, limit()),
+      close: async () => file?.close(),
+    };
+  }
+
+  async exists(path: string): Promise<boolean> {
+    return !this.#gone.has(path) && (await this.#disk.exists(path));
+  }
+
+  async fileSizeBytes(path: string): Promise<number> {
+    return this.#sizes.get(path) ?? (await this.#disk.fileSizeBytes(path));
+  }
+
+  async readDirectory(path: string): Promise<string[]> {
+    const names = await this.#disk.readDirectory(path);
+    return names.filter((name) => !this.#gone.has(join(path, name)));
+  }
+
+  writtenUnixMs(path: string): Promise<number | undefined> {
+    return this.#disk.writtenUnixMs(path);
+  }
+
+  freeBytes(path: string): Promise<number> {
+    return this.#disk.freeBytes(path);
+  }
+
+  isLocked(path: string): Promise<boolean> {
+    return this.#disk.isLocked(path);
+  }
+
+  async remove(path: string): Promise<void> {
+    this.#gone.add(path);
+  }
+
+  removeTree(path: string): Promise<void> {
+    return this.remove(path);
+  }
+
+  rename(from: string): Promise<void> {
+    return this.remove(from);
+  }
+
+  async makeDirectory(): Promise<void> {}
+
+  async link(): Promise<void> {}
+
+  async syncDirectory(): Promise<void> {}
+}
+
+/** What `ManifestReader` accepts, but LevelDB does not (`VersionSet::Recover` in its db/version_set.cc). */
+async function refuseLikeLevelDb(manifest: ManifestReader, files: Manifest): Promise<void> {
+  const current = join(manifest.path, 'CURRENT');
+  const name = basename(manifest.position.file);
+  const text = Buffer.from(await readWholeFile(manifest.disk, current, 4096)).toString('latin1');
+  if (text !== `${name}\n`) throw new BackendCorruptError(`backend: ${current} is damaged`);
+  // Only the manifest of a new database names no log.
+  if (files.logNumber === 0 && name !== 'MANIFEST-000001')
+    throw new BackendCorruptError(`backend: ${manifest.position.file} is incomplete`);
+}
+
+const unsupported = (): never => {
+  throw new BackendError('backend: a dry run can only open a store and visit its records');
+};
+
+/** What LevelDB would find in its files. Writes, such as those of a migration, stay in memory. */
+class DryRunDatabase implements Database {
+  readonly #manifest: ManifestReader;
+  /**
+   * By latin1 key: the records of the logs, which replace those of the tables, and all records outside the key
+   * bucket. A start has as much in memory. No value stands for a deletion.
+   */
+  readonly #records = new Map<string, Buffer | undefined>();
+  readonly getMany = unsupported;
+  readonly reopen = unsupported;
+  readonly beginMerge = unsupported;
+  readonly freeze = unsupported;
+
+  private constructor(manifest: ManifestReader) {
+    this.#manifest = manifest;
+  }
+
+  /** The steps of `openLevelDatabase`, without the check of the tables. @throws BackendCorruptError */
+  static async open(disk: DryRunDisk, path: string): Promise<Database> {
+    const manifest = new ManifestReader(disk, path);
+    await repairManifest(manifest, silentLogger);
+    await repairLogs(manifest, silentLogger);
+    const database = new DryRunDatabase(manifest);
+    const files = await manifest.read();
+    if (files === undefined) return database;
+    await refuseLikeLevelDb(manifest, files);
+    await database.#loadTables(files);
+    const held = join(path, HELD_LOGS);
+    const logs = (await listLogs(disk, path)).filter(({ number }) => number >= files.logNumber);
+    for (const log of [
+      ...logs.map(({ name }) => join(path, name)),
+      ...(await listLogs(disk, held)).map(({ name }) => join(held, name)),
+    ]) {
+      for await (const writes of writesOfLog(disk, log)) {
+        for (const { key, value } of writes ?? [])
+          database.#records.set(key.toString('latin1'), value);
+      }
+    }
+    return database;
+  }
+
+  async #loadTables({ levels }: Manifest): Promise<void> {
+    const last = levels.flat().reduce((most, { lastKey }) => Math.max(most, lastKey[0] ?? 0), 0);
+    const { key: keyPrefix } = BUCKET_PREFIXES;
+    for (let prefix = 0; prefix <= last; prefix++) {
+      if (prefix === keyPrefix) continue;
+      const range = { gte: Buffer.from([prefix]), lt: Buffer.from([prefix + 1]) };
+      await this.#visitTables(range, (key, source, start, end) => {
+        const name = String.fromCharCode(prefix) + key.toString('latin1');
+        this.#records.set(name, Buffer.from(source.subarray(start, end)));
+      });
+    }
+  }
+
+  async #visitTables({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
+    const bounds = { from: gte, below: lt };
+    for await (const _ of walkTables(this.#manifest, bounds, new NewestRecords(visit)));
+  }
+
+  getSync(key: Buffer): Buffer | undefined {
+    if (key[0] === BUCKET_PREFIXES.key) unsupported();
+    return this.#records.get(key.toString('latin1'));
+  }
+
+  /** In ascending order. */
+  #recordsIn(range: StoreRange): [key: Buffer, value: Buffer | undefined][] {
+    const [gte, lt] = [range.gte.toString('latin1'), range.lt.toString('latin1')];
+    return [...this.#records]
+      .filter(([name]) => name >= gte && name < lt)
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([name, value]) => [Buffer.from(name, 'latin1'), value]);
+  }
+
+  view(range: StoreRange): StoreView {
+    if (range.gte[0] === BUCKET_PREFIXES.key) unsupported();
+    const pairs = this.#recordsIn(range).filter((pair): pair is [Buffer, Buffer] => !!pair[1]);
+    return { seek: unsupported, nextv: async (size) => pairs.splice(0, size), async close() {} };
+  }
+
+  async visitAll(range: StoreRange, visit: RecordVisitor): Promise<void> {
+    const waiting = this.#recordsIn(range)
+      .map(([key, value]) => ({ key: key.subarray(1), value }))
+      .reverse();
+    /** Visits the waiting records up to a key; returns whether that key was among them. */
+    const visitUpTo = (last?: Buffer): boolean => {
+      for (let next = waiting.at(-1); next !== undefined; next = waiting.at(-1)) {
+        const order = last === undefined ? -1 : next.key.compare(last);
+        if (order > 0) break;
+        waiting.pop();
+        if (next.value !== undefined) visit(next.key, next.value, 0, next.value.length);
+        if (order === 0) return true;
+      }
+      return false;
+    };
+    await this.#visitTables(range, (key, source, start, end) => {
+      if (!visitUpTo(key)) visit(key, source, start, end);
+    });
+    visitUpTo();
+  }
+
+  async lastKey(range: StoreRange): Promise<Buffer | undefined> {
+    let last: string | undefined;
+    await this.visitAll(range, (key) => {
+      last = key.toString('latin1');
+    });
+    if (last === undefined) return undefined;
+    return Buffer.concat([range.gte.subarray(0, 1), Buffer.from(last, 'latin1')]);
+  }
+
+  batch(): StoreBatch {
+    return {
+      put: (key, value) => this.#records.set(key.toString('latin1'), Buffer.from(value)),
+      del: (key) => this.#records.set(key.toString('latin1'), undefined),
+      write: async () => {},
+    };
+  }
+
+  checkTables(range?: StoreRange): ReturnType<Database['checkTables']> {
+    return checkTables(this.#manifest, range);
+  }
+
+  async tables(): Promise<Table[]> {
+    return [];
+  }
+
+  async sizeBytes(): Promise<number> {
+    return 0;
+  }
+
+  async tableBytes(): Promise<number> {
+    return 0;
+  }
+
+  async freeBytes(): Promise<number> {
+    return Number.POSITIVE_INFINITY;
+  }
+
+  async needsReopening(): Promise<boolean> {
+    return false;
+  }
+
+  async hasRoom(): Promise<boolean> {
+    return true;
+  }
+
+  async prepareFreeze(): Promise<boolean> {
+    return false;
+  }
+
+  async writeTables(): Promise<undefined> {}
+
+  async sync(): Promise<void> {}
+
+  async close(): Promise<void> {}
+}
