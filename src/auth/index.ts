@@ -28,6 +28,7 @@ export { RequestAccess } from './request-access.js';
 export {
   enablingRecords,
   hashPassword,
+  isClosed,
   isRootLocked,
   isRootPassword,
   lostRootRecords,

@@ -37,7 +37,8 @@ export function lostRootRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   return isClosed(store) && !hasRoot ? lockedRootRecords(store) : [];
 }
 
-function isClosed(store: Pick<Backend, 'getSync'>): boolean {
+/** Whether authentication is enabled. */
+export function isClosed(store: Pick<Backend, 'getSync'>): boolean {
   const { key, value } = enabledRecord(true);
   return store.getSync('auth', key)?.equals(value) === true;
 }

@@ -1,14 +1,16 @@
 import { join } from 'node:path';
-import { lostRootRecords } from '../../auth/index.js';
+import { isClosed, lostRootRecords } from '../../auth/index.js';
 import { EMPTY_REVISION } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE, RETIRED_DATABASE } from '../../base/layout.js';
+import { RevisionGaps } from '../../mvcc/revision-gaps.js';
 import { encodeMainRevision, mainOfRevisionKey } from '../../mvcc/revision-key.js';
 import { RestoreError } from '../../server/errors.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import {
   assertNoDamageNoted,
   type Backend,
+  BUCKET_NAMES,
   Bucket,
   type ScanRange,
 } from '../../storage/backend/index.js';
@@ -19,6 +21,14 @@ import { LogRemains } from '../../storage/wal/log-remains.js';
 import { Replay, type ReplayDependencies } from '../backup/replay.js';
 import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/bootstrap-store.js';
 import type { Targets } from '../directory/new-member.js';
+import {
+  doubtSettings,
+  keyNotes,
+  openNotes,
+  settingNotes,
+  settingsEndAt,
+  tailNotes,
+} from './losses.js';
 import type { SalvageSource } from './source.js';
 import { findRemains } from './source.js';
 
@@ -51,8 +61,8 @@ type Filler = (path: string) => Promise<boolean>;
  *    damage, the store with all its files, the database of an etcd, the empty store. The first that
  *    reaches the newest readable record is the result.
  * 2. If none does, all readable records are taken, and the best of those states fills the holes.
- * 3. The store has the keys of the last seconds, but not yet their leases and users. Those keys are
- *    used only if the WAL does not reach them.
+ * 3. The revisions can be ahead of the metadata: by seconds after a kill, by hours if the metadata has
+ *    lost its log. Those keys are used only if the WAL does not reach them.
  */
 export class Salvage {
   readonly #options: SalvageOptions;
@@ -101,10 +111,12 @@ export class Salvage {
       if (made.index >= survey.index && made.revision >= survey.revision)
         return this.#finish(made, survey);
     }
-    const patched = await this.#patch(join(workDirectory, 'patched'), best, false);
+    const path = join(workDirectory, 'patched');
+    if (best !== undefined && best.index >= survey.index && best.revision < survey.revision)
+      return this.#finish(await this.#extend(best, path), survey);
+    const patched = await this.#patch(path, best);
     if (patched.revision >= survey.revision) return this.#finish(patched, survey);
-    await disk.removeTree(patched.backendPath);
-    return this.#finish(await this.#patch(patched.backendPath, best, true), survey);
+    return this.#finish(await this.#patchAhead(patched, best), survey);
   }
 
   #remains(isStrict: boolean): StoreRemains {
@@ -159,50 +171,82 @@ export class Salvage {
     }
   }
 
-  async #patch(
-    path: string,
-    earlier: Salvaged | undefined,
-    keepsUncommitted: boolean,
-  ): Promise<Salvaged> {
+  /** Adds the later revisions to a consistent state that is as new as the metadata, or newer. */
+  async #extend(state: Salvaged, scratchPath: string): Promise<Salvaged> {
+    const remains = this.#remains(false);
+    const later = { gte: encodeMainRevision(state.revision + 1) };
+    const hasHoles = await changeStore(scratchPath, this.#dependencies, async (from) => {
+      await remains.read(from, true);
+      await changeStore(state.backendPath, this.#dependencies, (to) => fillHoles(to, from, later));
+      return await hasGapAfter(from, state.revision);
+    });
+    await this.#dependencies.disk.removeTree(scratchPath);
+    const notes = [
+      ...(remains.isOfTwoStores ? keyNotes(remains, 0) : []),
+      ...tailNotes(state, hasHoles || remains.isBehindPurge),
+    ];
+    return { ...(await this.#applyLog(state.backendPath, 'not')), isExact: false, notes };
+  }
+
+  /** Takes all committed records, and applies the WAL to them. */
+  async #patch(path: string, earlier: Salvaged | undefined): Promise<Salvaged> {
     const remains = this.#remains(false);
     const filled = await changeStore(path, this.#dependencies, async (target) => {
-      await remains.read(target, keepsUncommitted);
-      if (earlier === undefined) return 0;
-      return changeStore(earlier.backendPath, this.#dependencies, async (from) => {
-        const mark = target.getSync(Bucket.meta, SCHEDULED_COMPACTION_KEY);
-        const compacted = mark === undefined ? 0 : mainOfRevisionKey(mark);
-        const border = encodeMainRevision(compacted + 1);
-        const added = await fillHoles(target, from, { gte: border });
-        // Records from before the compaction may be garbage, so they are not counted. They are
-        // taken only from a state after the compaction; an earlier one would bring deleted keys
-        // back.
-        if (added !== remains.missingRecords && earlier.revision >= compacted)
-          await fillHoles(target, from, { lt: border });
-        return added;
-      });
+      await remains.read(target);
+      return await this.#fillFrom(earlier, target, remains);
     });
     const isPlaced = remains.index > 0 && !remains.isAheadOfIndex;
-    const missing = remains.missingRecords - filled;
-    const notes: string[] = [];
-    const isCounted = isPlaced || remains.hasUncommitted;
-    if (!isCounted || missing !== 0 || !remains.hasRightSize) {
-      const count = isCounted && missing > 0 ? `up to ${missing}` : 'an unknown number of';
-      notes.push(
-        `${count} version(s) of keys are lost: keys may be missing, outdated, or back after their deletion`,
-      );
-    }
-    if (remains.hasUncommitted) {
-      notes.push(
-        'the last seconds are incomplete: some of their keys, leases and users may be missing',
-      );
-    }
-    if (!remains.areSmallBucketsWhole) {
-      notes.push(
-        'leases, users and roles may be missing or outdated, and authentication may be off',
-      );
-    }
+    const notes = [...keyNotes(remains, filled), ...settingNotes(remains)];
     const made = await this.#applyLog(path, isPlaced ? 'up to a gap' : 'not');
+    if (notes.length > 0 && made.index > remains.index) {
+      notes.push(
+        `the WAL was applied to this incomplete state: writes after entry ${remains.index} may have had other results`,
+      );
+    }
     return { ...made, isExact: notes.length === 0, notes };
+  }
+
+  /** Takes all records of keys. Everything else is that of `patched`, which has what the WAL could add. */
+  async #patchAhead(patched: Salvaged, earlier: Salvaged | undefined): Promise<Salvaged> {
+    const dependencies = this.#dependencies;
+    const path = `${patched.backendPath}-ahead`;
+    const settingsPath = `${patched.backendPath}-settings`;
+    await changeStore(settingsPath, dependencies, (to) =>
+      changeStore(patched.backendPath, dependencies, (from) => copySettings(to, from)),
+    );
+    await dependencies.disk.removeTree(patched.backendPath);
+    const remains = this.#remains(false);
+    const notes = await changeStore(path, dependencies, async (target) => {
+      await remains.read(target, true);
+      const filled = await this.#fillFrom(earlier, target, remains);
+      await changeStore(settingsPath, dependencies, (from) => copySettings(target, from));
+      const lost = keyNotes(remains, filled);
+      const hasHoles = await hasGapAfter(target, remains.committedRevision);
+      const mayBePurged = lost.length === 0 && (hasHoles || remains.isBehindPurge);
+      return [...lost, ...settingNotes(remains), ...tailNotes(patched, mayBePurged)];
+    });
+    return { ...(await this.#applyLog(path, 'not')), isExact: false, notes };
+  }
+
+  /** Fills the holes in the copy of `remains`. Returns how many of the counted records it has added. */
+  async #fillFrom(
+    earlier: Salvaged | undefined,
+    target: Backend,
+    remains: StoreRemains,
+  ): Promise<number> {
+    if (earlier === undefined) return 0;
+    return await changeStore(earlier.backendPath, this.#dependencies, async (from) => {
+      const mark = target.getSync(Bucket.meta, SCHEDULED_COMPACTION_KEY);
+      const compacted = mark === undefined ? 0 : mainOfRevisionKey(mark);
+      const border = encodeMainRevision(compacted + 1);
+      const added = await fillHoles(target, from, { gte: border });
+      // Records from before the compaction may be garbage, so they are not counted. They are
+      // taken only from a state after the compaction; an earlier one would bring deleted keys
+      // back.
+      if (added !== remains.missingRecords && earlier.revision >= compacted)
+        await fillHoles(target, from, { lt: border });
+      return added;
+    });
   }
 
   async #finish(made: Salvaged, survey: StoreRemains): Promise<Salvaged> {
@@ -227,6 +271,9 @@ export class Salvage {
           : '';
       throw new RestoreError(`no key can be read in ${memberDirectory}${advice}`);
     }
+    if (this.#mayLackEntries(made) && !doubtSettings(notes)) notes.push(settingsEndAt(made));
+    if (!(await changeStore(result.backendPath, this.#dependencies, isClosed)))
+      notes.push(...openNotes(notes));
     if (!result.isExact) {
       await changeStore(result.backendPath, this.#dependencies, (backend) => {
         const records = lostRootRecords(backend);
@@ -239,6 +286,12 @@ export class Salvage {
       });
     }
     return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...notes] };
+  }
+
+  /** Only a whole WAL shows that nothing came after a state: the metadata can lose its log without a trace. */
+  #mayLackEntries({ index }: Salvaged): boolean {
+    const { lastIndex, commit, isCutShort } = this.#log;
+    return isCutShort || index !== Math.max(lastIndex, commit);
   }
 
   async #sourceNotes({ index }: Salvaged, survey: StoreRemains): Promise<string[]> {
@@ -264,6 +317,28 @@ export class Salvage {
       ...others.map((directory) => `to read ${directory} instead, name it in --data-dir`),
     ];
   }
+}
+
+/** Whether a revision after this one lacks records, which only a compaction or damage can cause. */
+async function hasGapAfter(store: Backend, revision: number): Promise<boolean> {
+  const gaps = new RevisionGaps(revision + 1);
+  for await (const batch of store.scan(Bucket.key, { gte: encodeMainRevision(revision + 1) })) {
+    if (gaps.isIn(batch, revision)) return true;
+  }
+  return false;
+}
+
+/** Replaces everything but the keys, also the position. */
+async function copySettings(target: Backend, from: Backend): Promise<void> {
+  for (const bucket of BUCKET_NAMES.filter((name) => name !== Bucket.key)) {
+    await target.deleteRange(bucket);
+    for await (const batch of from.scan(bucket)) {
+      for (const [key, value] of batch) target.put(bucket, key, value);
+      target.closeGroup();
+      await target.whenNotFull();
+    }
+  }
+  target.closeEntry(from.consistentIndex, from.consistentTerm);
 }
 
 /** Returns how many records it has added. */

@@ -14,7 +14,7 @@ import {
   localKey,
   TERM_KEY,
 } from './buckets.js';
-import { BARE_FROM_KEY, SUM_KEY } from './checked-database.js';
+import { BARE_FROM_KEY, CHECKSUM_BYTES, NEWEST_KEY, SUM_KEY } from './checked-database.js';
 import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import { type DatabaseDependencies, hasDatabases } from './database.js';
 import { DeletedKeys } from './deleted-keys.js';
@@ -22,6 +22,7 @@ import { BackendFormatError } from './errors.js';
 import { DATA_FORMAT } from './format.js';
 import { DatabaseRemains, type FoundWrite } from './leveldb/remains.js';
 import { decodeNumber } from './numbers.js';
+import { decodePurges, PURGES_KEY, PurgeTraces } from './purges.js';
 import {
   HEADER_BYTES,
   hasChecksum,
@@ -64,6 +65,12 @@ export class StoreRemains {
   #isSplit = false;
   /** Whether the copy has revisions that were written after the last commit of the metadata. */
   hasUncommitted = false;
+  /** The metadata is older than a purge, so it may not list records whose deletion is gone. */
+  isBehindPurge = false;
+  /** The copy has records that the metadata knows to be purged. */
+  #hasPurged = false;
+  /** The revisions have another value than the store of this metadata had. */
+  isOfTwoStores = false;
   #target: Backend | undefined;
   #uncommittedBytes = 0;
 
@@ -101,6 +108,12 @@ export class StoreRemains {
     return decodeNumber(this.#newest?.key.subarray(1, 9));
   }
 
+  /** The revision of the metadata's last key. */
+  get committedRevision(): number {
+    const key = this.#get(LAST_KEY)?.value;
+    return key === undefined || key.equals(NO_REVISION) ? 0 : decodeNumber(key.subarray(1, 9));
+  }
+
   /** Whether records are newer than {@link index}, so that replaying the WAL would apply them twice. */
   get isAheadOfIndex(): boolean {
     const position = this.#get(metaKey(CONSISTENT_INDEX_KEY))?.sequence ?? -1;
@@ -132,12 +145,22 @@ export class StoreRemains {
     return sum === 0 && this.index > 0;
   }
 
+  /** Earlier formats have not counted exactly. */
+  get #isCounted(): boolean {
+    return this.#get(SUM_KEY) !== undefined && this.#get(BARE_FROM_KEY) === undefined;
+  }
+
+  /** Whether the purges show what the totals may miss: that records have returned, or may be gone. */
+  get hasWrongRecords(): boolean {
+    return this.#hasPurged || (this.isBehindPurge && !this.#isCounted);
+  }
+
   /** Whether the copy is exactly the state after {@link index}. */
   get isWhole(): boolean {
-    // Earlier formats have not counted exactly.
-    const isCounted = this.#get(SUM_KEY) !== undefined && this.#get(BARE_FROM_KEY) === undefined;
+    const isCounted = this.#isCounted;
     const isUndamaged = this.damagedFiles.length === 0 && !this.#hasDroppedRecord;
     const hasAllKeys = this.missingRecords === 0 || (!isCounted && isUndamaged);
+    if (this.hasWrongRecords || this.isOfTwoStores) return false;
     return hasAllKeys && this.hasRightSize && this.areSmallBucketsWhole && !this.#hasGap;
   }
 
@@ -169,11 +192,28 @@ export class StoreRemains {
     await this.#takeNewestOfConflicts(target);
     await this.#removePurged(target);
     if (this.#isSplit) await this.#removeUnlisted(target, keepsUncommitted);
+    await this.#compareParts(target);
     for (const { key, value } of this.#small.values()) {
       const bucket = bucketOf(key);
       if (bucket !== undefined && value !== undefined) target.put(bucket, key.subarray(1), value);
     }
     target.closeEntry(this.index, this.#number(metaKey(TERM_KEY)));
+  }
+
+  /** The checks of `CheckedDatabase.load`, on the copy. */
+  async #compareParts(target: Backend): Promise<void> {
+    const copyOf = (key: Buffer): Buffer | undefined => target.getSync(Bucket.key, key.subarray(1));
+    const { count, keys } = decodePurges(this.#get(PURGES_KEY)?.value);
+    const marked = await new PurgeTraces(this.#dependencies.disk, this.#path).readMark();
+    this.isBehindPurge = marked > count;
+    this.#hasPurged = keys.some((key) => copyOf(key) !== undefined);
+    const newest = this.#get(NEWEST_KEY)?.value;
+    if (newest === undefined) return;
+    const key = newest.subarray(CHECKSUM_BYTES);
+    const value = copyOf(key);
+    this.isOfTwoStores =
+      value !== undefined &&
+      storedChecksum(this.#checksums.stored(key, value)) !== newest.readUInt32LE();
   }
 
   /** Replaces the small records that a migration has left with the revisions. */
@@ -286,14 +326,18 @@ export class StoreRemains {
 
   /** Removes what the metadata lists as deleted, and what lies after its last key. */
   async #removeUnlisted(target: Backend, keepsUncommitted: boolean): Promise<void> {
+    const lastKey = this.#get(LAST_KEY)?.value;
+    // A start lists the uncommitted records, and the metadata may have lost that they were put again.
+    const keptAfter = keepsUncommitted ? lastKey?.subarray(1) : undefined;
     for (const { key, value } of this.#small.values()) {
       if (key[0] !== DELETED_PREFIX || value === undefined) continue;
-      for (const deleted of new DeletedKeys([value]).from(Buffer.alloc(0)))
-        this.#remove(target, deleted);
+      for (const deleted of new DeletedKeys([value]).from(Buffer.alloc(0))) {
+        if (keptAfter === undefined || deleted.compare(keptAfter) <= 0)
+          this.#remove(target, deleted);
+      }
       target.closeGroup();
       await target.whenNotFull();
     }
-    const lastKey = this.#get(LAST_KEY)?.value;
     if (lastKey === undefined) return;
     const gte = Buffer.concat([lastKey.subarray(1), Buffer.alloc(1)]);
     for await (const batch of target.scan(Bucket.key, { gte })) {

@@ -204,7 +204,10 @@ test('a salvage saves what is readable', async (t) => {
     const withLog = await salvage(t, copyOf(t, whole, [loseCommits]));
     assert.match(withLog.text, /holds all of revision 64/);
     const alone = await salvage(t, copyOf(t, whole, [loseCommits, lose('.wal')]));
-    assert.match(alone.text, /holds a part of revision 64.*the last seconds are incomplete/s);
+    assert.match(
+      alone.text,
+      /holds a part of revision 64.*after revision 44 were saved without.*authentication may be off/s,
+    );
     assert.doesNotMatch(alone.text, /back after their deletion/);
     assert.deepEqual([withLog.keys, alone.keys], [KEYS, KEYS]);
   });
