@@ -6,11 +6,13 @@
  * 1. Choose borders between the tables of each large group.
  * 2. Copy one table that crosses a border into pieces that cross none. Every entry keeps its sequence number.
  * 3. Replace the manifest by one that lists the pieces, and remove the table.
+ * 4. On a small volume, replace each group in the same way, by tables that do not overlap.
  *
  * The records are the same after each step, so a crash can end it anywhere, and earlier versions can open the result.
  */
 import { join } from 'node:path';
 import { freeBytesIn } from '../free-bytes.js';
+import { withRoom } from '../with-room.js';
 import { writeBlocks } from '../write-blocks.js';
 import { MAX_TABLE_BYTES, type Table } from './database.js';
 import { BEYOND_LAST_KEY, FIRST_KEY } from './level-store.js';
@@ -19,6 +21,7 @@ import {
   type BuiltTable,
   compareKeys,
   type EntrySink,
+  isDeletion,
   type Manifest,
   type ManifestReader,
   replaceManifest,
@@ -31,13 +34,15 @@ import {
   walkTables,
 } from './leveldb/index.js';
 import { prefixedRange } from './scan.js';
-import { groupsOf, MAX_GROUP_BYTES, sizeOfAll } from './table-groups.js';
+import { groupsOf, MAX_GROUP_BYTES, sizeOfAll, type TableGroup } from './table-groups.js';
 
 const KEY_BUCKET = prefixedRange('key');
 /** Borders are chosen as if a table had all its bytes at its first key. The next round knows better. */
 const MAX_ROUNDS = 4;
 /** For the manifest, and for the last block of each piece. */
 const SPARE_BYTES = 4 << 20;
+/** For the writes of clients while LevelDB merges. */
+const RESERVE_BYTES = 128 << 20;
 
 interface LeveledTable extends Table {
   readonly level: number;
@@ -63,19 +68,48 @@ export async function cutTables(manifest: ManifestReader, scratch: string): Prom
     for (const cut of cuts) {
       const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
       if (freeBytes < sizeOfAll(cut.tables) + SPARE_BYTES) isComplete = false;
-      else await replaceByPieces(manifest, scratch, cut, new Pieces(borders));
+      else await replaceByPieces(manifest, scratch, cut, new Pieces(borders, true));
     }
   }
   return isComplete;
 }
 
-function planOf({ levels }: Manifest): { borders: Buffer[]; cuts: Cut[] } {
-  const tables = levels.flatMap((files, level) =>
+/**
+ * Whether {@link mergeGroups} is needed. LevelDB merges overlapping tables when it likes, and a reader such as a
+ * snapshot keeps the old ones meanwhile. So the disk must have room for all of them twice.
+ */
+export async function needsMerges(manifest: ManifestReader): Promise<boolean> {
+  const sizeBytes = sizeOfAll(smallGroupsOf((await manifest.read()) as Manifest));
+  const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
+  return sizeBytes > MAX_GROUP_BYTES && freeBytes < sizeBytes + RESERVE_BYTES;
+}
+
+/** Replaces each small group by tables that do not overlap, as far as there is room. */
+export async function mergeGroups(manifest: ManifestReader, scratch: string): Promise<void> {
+  for (const { tables, sizeBytes } of smallGroupsOf((await manifest.read()) as Manifest)) {
+    if ((await freeBytesIn(manifest.disk, manifest.path)) < sizeBytes + SPARE_BYTES) continue;
+    const level = Math.max(1, ...tables.map((table) => table.level));
+    // No other table has these keys, so a deletion has nothing left to hide.
+    await replaceByPieces(manifest, scratch, { tables, level }, new Pieces([], false));
+  }
+}
+
+const smallGroupsOf = (manifest: Manifest): TableGroup<LeveledTable>[] =>
+  groupsOf(tablesOf(manifest)).filter(
+    ({ tables, sizeBytes }) => tables.length > 1 && sizeBytes <= 2 * MAX_GROUP_BYTES,
+  );
+
+function tablesOf({ levels }: Manifest): LeveledTable[] {
+  return levels.flatMap((files, level) =>
     files.map((file): LeveledTable => {
       const [firstKey, lastKey] = [userKeyOf(file.firstKey), userKeyOf(file.lastKey)];
       return { firstKey, lastKey, sizeBytes: file.sizeBytes, level, file };
     }),
   );
+}
+
+function planOf(manifest: Manifest): { borders: Buffer[]; cuts: Cut[] } {
+  const tables = tablesOf(manifest);
   const large = groupsOf(tables).filter(({ sizeBytes }) => sizeBytes > MAX_GROUP_BYTES);
   const borders = [
     KEY_BUCKET.gte,
@@ -158,30 +192,34 @@ class Pieces implements EntrySink {
   readonly finished: BuiltTable[] = [];
   readonly #builder = new TableBuilder();
   readonly #borders: readonly Buffer[];
+  readonly #keepsDeletions: boolean;
   #passed = 0;
+  #lastKey: Buffer = Buffer.alloc(0);
+  #lastLength = 0;
 
-  constructor(borders: readonly Buffer[]) {
+  constructor(borders: readonly Buffer[], keepsDeletions: boolean) {
     this.#borders = borders;
+    this.#keepsDeletions = keepsDeletions;
   }
 
   get position(): Buffer {
-    const { key, keyLength } = this.#builder;
-    return key.subarray(0, userKeyLength(keyLength));
+    return this.#lastKey.subarray(0, this.#lastLength);
   }
 
   take(entry: BlockEntries): void {
-    const builder = this.#builder;
-    const length = userKeyLength(entry.keyLength);
-    const lastLength = userKeyLength(builder.keyLength);
-    if (builder.sizeBytes > 0 && compareKeys(entry.key, length, builder.key, lastLength) <= 0)
-      return;
+    const { key, keyLength, valueStart, valueEnd } = entry;
+    const length = userKeyLength(keyLength);
+    if (compareKeys(key, length, this.#lastKey, this.#lastLength) <= 0) return;
+    this.#lastKey = withRoom(this.#lastKey, length);
+    this.#lastLength = key.copy(this.#lastKey, 0, 0, length);
+    if (!this.#keepsDeletions && isDeletion(key, keyLength)) return;
     for (; this.#passed < this.#borders.length; this.#passed++) {
       const border = this.#borders[this.#passed] as Buffer;
-      if (compareKeys(entry.key, length, border, border.length) < 0) break;
+      if (compareKeys(key, length, border, border.length) < 0) break;
       this.finish();
     }
-    if (builder.sizeBytes + entry.valueEnd - entry.valueStart > MAX_TABLE_BYTES) this.finish();
-    builder.add(entry);
+    if (this.#builder.sizeBytes + valueEnd - valueStart > MAX_TABLE_BYTES) this.finish();
+    this.#builder.add(entry);
   }
 
   /** Ends the current piece. */

@@ -4,7 +4,7 @@ import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Disk } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
 import { freeBytesIn } from '../free-bytes.js';
-import { cutTables, needsCuts } from './cut-tables.js';
+import { cutTables, mergeGroups, needsCuts, needsMerges } from './cut-tables.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -60,10 +60,18 @@ export async function openLevelDatabase(
   const isTidy = await tidy(manifest, options, dependencies);
   let store = await openWithLogs(manifest, options, dependencies, split);
   // Its logs have become tables, which may need cuts as well.
-  const files = await manifest.read().catch((error: unknown) => closeAndThrow(store, error));
-  if (isTidy && options.keepsTablesApart && files !== undefined && needsCuts(files)) {
+  const isUntidy = async (): Promise<boolean> =>
+    needsCuts((await manifest.read()) as Manifest) || (await needsMerges(manifest));
+  const looks = isTidy && options.keepsTablesApart === true;
+  if (looks && (await isUntidy().catch((error: unknown) => closeAndThrow(store, error)))) {
     await store.close();
     await tidy(manifest, options, dependencies);
+    if (await needsMerges(manifest)) {
+      logger.info('rewriting the overlapping tables of the store, because its disk is small', {
+        path: options.path,
+      });
+      await whileLocked(manifest, (scratch) => mergeGroups(manifest, scratch));
+    }
     store = await openLevel(options, { mustExist: true });
   }
   return new LevelDatabase(store, manifest, options, clock);

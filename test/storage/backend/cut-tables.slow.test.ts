@@ -87,23 +87,30 @@ const EARLIER: Record<string, (path: string, mains: number[]) => Promise<void>> 
 };
 
 for (const [name, leave] of Object.entries(EARLIER)) {
-  test(`the space of ${name} is freed within 64 MiB`, async (context) => {
-    const path = await filledStore(context, 900);
-    const isDeleted = (main: number) => main % 10 === 1;
-    await leave(path, upTo(900).filter(isDeleted));
-    const { disk } = new Volume(path, 64 << 20);
-    const backend = await Backend.open({ path }, { ...dependencies, disk });
-    context.after(() => backend.close());
-    assert.ok((await largestGroupBytes(path)) <= MAX_GROUP_BYTES);
-    await backend.defragment();
-    assert.ok(largestMergeBytes(path) <= MAX_GROUP_BYTES, `${largestMergeBytes(path)}`);
-    assert.ok(usedBytesOf(path) < 815 * VALUE_BYTES, `${usedBytesOf(path)}`);
-    assert.deepEqual(
-      await mainsIn(backend),
-      upTo(900).filter((main) => !isDeleted(main)),
-    );
-    assert.equal(backend.getSync('lease', Buffer.from('900'))?.toString(), 'lease');
-  });
+  for (const isSmall of [true, false]) {
+    const title = `the space of ${name} is freed within 64 MiB, on a volume that ${isSmall ? 'is' : 'becomes'} that full`;
+    test(title, async (context) => {
+      const path = await filledStore(context, 700);
+      const isDeleted = (main: number) => main % 10 === 1;
+      await leave(path, upTo(700).filter(isDeleted));
+      const volume = new Volume(path, isSmall ? 64 << 20 : 1 << 30);
+      const backend = await Backend.open({ path }, { ...dependencies, disk: volume.disk });
+      context.after(() => backend.close());
+      assert.ok((await largestGroupBytes(path)) <= MAX_GROUP_BYTES);
+      // LevelDB's own merges could fill a small volume while a snapshot is read.
+      const overlapping = (await backend.space.regions()).filter(({ hasOverlap }) => hasOverlap);
+      assert.equal(overlapping.length === 0, isSmall);
+      volume.freeBytes = 64 << 20;
+      await backend.defragment();
+      assert.ok(largestMergeBytes(path) <= MAX_GROUP_BYTES, `${largestMergeBytes(path)}`);
+      assert.ok(usedBytesOf(path) < 635 * VALUE_BYTES, `${usedBytesOf(path)}`);
+      assert.deepEqual(
+        await mainsIn(backend),
+        upTo(700).filter((main) => !isDeleted(main)),
+      );
+      assert.equal(backend.getSync('lease', Buffer.from('700'))?.toString(), 'lease');
+    });
+  }
 }
 
 test('without room for the cuts, the store opens and says what to do; then it is cut', async (context) => {

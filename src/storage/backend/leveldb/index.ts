@@ -16,7 +16,7 @@
  */
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
 export { HeldLogs } from './held-logs.js';
-export { compareKeys, userKeyLength, userKeyOf } from './internal-key.js';
+export { compareKeys, isDeletion, userKeyLength, userKeyOf } from './internal-key.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';

@@ -27,8 +27,8 @@ export class TableBuilder {
   #blockEntries = 0;
   #restarts: number[] = [];
   /** The last internal key is `key[0, keyLength)`. */
-  key: Buffer = Buffer.alloc(0);
-  keyLength = 0;
+  #key: Buffer = Buffer.alloc(0);
+  #keyLength = 0;
   /** 0 until the first entry is added. */
   sizeBytes = 0;
 
@@ -56,7 +56,7 @@ export class TableBuilder {
   }
 
   #lastKey(): Buffer {
-    return Buffer.from(this.key.subarray(0, this.keyLength));
+    return Buffer.from(this.#key.subarray(0, this.#keyLength));
   }
 
   #append({ key, keyLength, source, valueStart, valueEnd }: Entry, perRestart: number): void {
@@ -64,17 +64,17 @@ export class TableBuilder {
     if (this.#blockEntries++ % perRestart === 0) {
       this.#restarts.push(this.sizeBytes - this.#blockStart);
     } else {
-      const most = Math.min(keyLength, this.keyLength);
-      while (shared < most && key[shared] === this.key[shared]) shared++;
+      const most = Math.min(keyLength, this.#keyLength);
+      while (shared < most && key[shared] === this.#key[shared]) shared++;
     }
     const bytes = this.#reserve(3 * MAX_NUMBER_VARINT_BYTES + keyLength + valueEnd - valueStart);
     let at = writeVarint(bytes, this.sizeBytes, shared);
     at = writeVarint(bytes, at, keyLength - shared);
     at = writeVarint(bytes, at, valueEnd - valueStart);
-    this.key = withRoom(this.key, keyLength, shared);
-    this.keyLength = keyLength;
+    this.#key = withRoom(this.#key, keyLength, shared);
+    this.#keyLength = keyLength;
     for (let from = shared; from < keyLength; from++) {
-      this.key[from] = key[from] as number;
+      this.#key[from] = key[from] as number;
       bytes[at++] = key[from] as number;
     }
     this.sizeBytes = at + source.copy(bytes, at, valueStart, valueEnd);
