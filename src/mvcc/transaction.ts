@@ -1,6 +1,7 @@
 import { invariant } from '../base/invariant.js';
 import { DeletionRun } from './deletion-run.js';
 import type { ChangeList, KeyChange } from './key-change.js';
+import type { KeyEntry } from './key-index/key-entry.js';
 import type { TreePosition } from './key-index/key-tree.js';
 import { type LeafNode, NODE_CAPACITY } from './key-index/key-tree-nodes.js';
 import { type KeyRange, type KeySpan, keyRange } from './key-range.js';
@@ -20,6 +21,8 @@ const MAX_CHECKED_CHANGES = 1000;
 
 /** A range with so many keys is deleted in runs. For fewer, a run costs more than it saves. */
 const MIN_RUN_KEYS = 256;
+/** A run of single keys gets its room in advance, without knowing how many will follow. */
+const MAX_OPEN_RUN_KEYS = 4096;
 
 const extended = (span: KeySpan, { key }: Pick<KeyChange, 'key'>): KeySpan =>
   key >= span.first && key <= span.last
@@ -51,6 +54,12 @@ export class Transaction implements WriteTransaction {
   /** The listed changes: single ones, and runs. */
   private readonly log: KeyChange[] = [];
   private runs: DeletionRun[] | undefined = undefined;
+  /** The run that single deletions join. It is closed before any other operation. */
+  private openRun: { readonly run: DeletionRun; readonly maxLength: number } | undefined =
+    undefined;
+  /** The number of single deletions of ascending keys since any other operation, and the last key. */
+  private ascendingKeys = 0;
+  private lastDeletedKey = '';
   changes = 0;
   /** Number of operations so far, whether they found a key or not. */
   ranges = 0;
@@ -86,8 +95,9 @@ export class Transaction implements WriteTransaction {
     else this.noteUnlisted([change]);
   }
 
-  private noteRun(run: DeletionRun): void {
-    this.changes += run.length;
+  /** Its changes are already counted. */
+  private keepRun(run: DeletionRun): void {
+    this.space.records.keepRun(run);
     if (this.changes <= MAX_LISTED_CHANGES) {
       this.runs ??= [];
       this.runs.push(run);
@@ -103,6 +113,7 @@ export class Transaction implements WriteTransaction {
   }
 
   put(key: string, value: Uint8Array, lease: bigint): void {
+    this.endSingleDeletions();
     this.puts++;
     this.putBytes += key.length + value.length;
     this.note(this.space.put(this.base + 1, this.changes, key, value, lease));
@@ -119,11 +130,37 @@ export class Transaction implements WriteTransaction {
     this.deletes++;
     const entry = this.space.tree.get(key);
     if (entry?.isLive !== true) return;
-    this.note(this.space.delete(this.base + 1, this.changes, entry));
+    if (key < this.lastDeletedKey) this.endSingleDeletions();
+    this.lastDeletedKey = key;
+    if (++this.ascendingKeys > MIN_RUN_KEYS) this.deleteInOpenRun(entry);
+    else this.note(this.space.delete(this.base + 1, this.changes, entry));
     this.space.tree.adjustLive(key, -1, this.base + 1);
   }
 
+  /** The revocation of a lease deletes its keys one by one, and they may be all that fit into the memory. */
+  private deleteInOpenRun(entry: KeyEntry): void {
+    if (this.openRun === undefined) {
+      const maxLength = Math.min(this.ascendingKeys, MAX_OPEN_RUN_KEYS);
+      this.openRun = { run: new DeletionRun(this.base + 1, this.changes, maxLength), maxLength };
+    }
+    const { run, maxLength } = this.openRun;
+    this.space.deleteInRun(run, entry);
+    this.changes++;
+    if (run.length === maxLength) this.closeRun();
+  }
+
+  private closeRun(): void {
+    if (this.openRun !== undefined) this.keepRun(this.openRun.run);
+    this.openRun = undefined;
+  }
+
+  private endSingleDeletions(): void {
+    this.closeRun();
+    this.ascendingKeys = 0;
+  }
+
   deleteSome(start: string, end: string, limit: number): string | undefined {
+    this.endSingleDeletions();
     const range = keyRange(start, end);
     // The walk ends after the leaf in which it reaches the limit.
     const most = Math.min(countLive(this.space, range), limit + NODE_CAPACITY);
@@ -131,8 +168,8 @@ export class Transaction implements WriteTransaction {
       most >= MIN_RUN_KEYS ? new DeletionRun(this.base + 1, this.changes, most) : undefined;
     const next = this.deleteFromLeaves(range, limit, run);
     if (run !== undefined && run.length > 0) {
-      this.space.records.keepRun(run);
-      this.noteRun(run);
+      this.changes += run.length;
+      this.keepRun(run);
     }
     if (next === undefined) this.deletes++;
     return next;
@@ -172,6 +209,7 @@ export class Transaction implements WriteTransaction {
   }
 
   range(options: RangeOptions): RangeResult {
+    this.endSingleDeletions();
     this.ranges++;
     return readRange(this.space, options, this.revision);
   }
@@ -196,6 +234,7 @@ export class Transaction implements WriteTransaction {
   }
 
   commit(): number {
+    this.endSingleDeletions();
     this.onCommit(this);
     return this.revision;
   }

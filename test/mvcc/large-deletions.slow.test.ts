@@ -7,7 +7,7 @@ import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Backend, Bucket } from '../../src/storage/backend/index.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
-import { transact } from './history.js';
+import { bucketOf, keyBucket, transact } from './history.js';
 import { Model, type ModelOperation } from './model.js';
 import { describeEvent, LeaseTable, openStore, watchRequest } from './support.js';
 
@@ -83,6 +83,40 @@ for (const cacheSizeBytes of [1, 1 << 20]) {
     ];
     await until(() => seen.every(({ length }) => length >= expected.length));
     assert.deepEqual(seen, [expected, expected]);
+    await stop();
+  });
+}
+
+const oneByOne = (keys: readonly string[]): ModelOperation[] => keys.map((key) => remove(key));
+
+for (const [name, operations] of Object.entries({
+  'in their order': oneByOne(KEYS),
+  'before a put': [...oneByOne(KEYS.slice(0, 400)), put('0'), ...oneByOne(KEYS.slice(400))],
+  'before a range': [...oneByOne(KEYS.slice(0, 400)), remove('c', 'd'), remove('b1200')],
+  'in two ascending rows': oneByOne([...KEYS.slice(450), ...KEYS.slice(0, 450)]),
+  'among keys that are missing': oneByOne(KEYS.flatMap((key) => [key, key, `${key}!`])),
+})) {
+  test(`many keys are deleted one by one, ${name}`, async (t) => {
+    const { backend, leases, store, model, write, stop } = await filledStore(t, 1 << 20);
+    const seen: string[][] = [[], []];
+    const stream = store.openWatchStream({
+      events(id, _revision, events) {
+        seen[Number(id)]?.push(...events.map(describeEvent));
+        return true;
+      },
+      ...{ progress() {}, compacted() {}, failed() {} },
+    });
+    stream.create(watchRequest('\0', { end: '\0', prevKv: true }));
+    const keptBefore = model.kept.length;
+    write(operations);
+    stream.create(watchRequest('\0', { end: '\0', prevKv: true, startRevision: 5 }));
+    await until(() => seen.every(({ length }) => length >= model.kept.length - keptBefore));
+    assert.deepEqual(seen[0], seen[1]);
+    assert.deepEqual(await keyBucket(backend), bucketOf(model));
+    assert.deepEqual(store.range({ start: '\0', end: '\0' }).records, model.range('\0', '\0', 5));
+    const left = [...model.stateAt(5)];
+    assert.equal(store.keyCount, left.length);
+    assert.equal(leases.leaseOf.size, left.filter(([, { lease }]) => lease !== 0n).length);
     await stop();
   });
 }

@@ -150,7 +150,7 @@ describe('an exception in a later turn of a long entry leaves nothing behind', (
   const puts = Array.from({ length: KEYS }, (_, key) => putOf(`k${key}`, '', { lease: 9n }));
   const cases = [
     ['a delete of all keys', deleteOf('\0', '\0'), 'Records.appendToRun'],
-    ['a revoke', revokeOf(9n), 'Backend.put'],
+    ['a revoke', revokeOf(9n), 'KeyTree.adjustLive'],
   ] as const;
   for (const [name, command, forEachKey] of cases) {
     it(name, async (test) => {

@@ -76,6 +76,17 @@ for (const [name, command] of Object.entries({
   });
 }
 
+describe('a revocation of a lease with many keys', () => {
+  it('makes objects for only a few of its records, since a start must fit it in again', async (test) => {
+    const { member, entryOf } = await createMember(test);
+    const singles = test.mock.method(member.state.backend, 'put');
+    await member.apply(entryOf(revokeOf(9n)));
+    assert.equal(member.state.store.range(everything).count, 0);
+    assert.ok(singles.mock.callCount() < KEYS / 20, `${singles.mock.callCount()} single records`);
+    await member.close();
+  });
+});
+
 describe('a compaction', () => {
   it('waits with its removals while an entry is being applied', async (test) => {
     const { directory, member, entryOf } = await createMember(test);

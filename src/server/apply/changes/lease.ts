@@ -7,7 +7,7 @@ import type {
 } from '../../../proto/generated/etcdserverpb.js';
 import { leaseGrantCost } from '../../state/quota.js';
 import { type ApplyContext, type Change, KEYS_PER_TURN } from '../change.js';
-import { commitWrites, deletion, type Write } from './writes.js';
+import { commitInTurns, commitWrites, deletion, type Write } from './writes.js';
 
 /** @throws EtcdError LeaseNotFound (id 0), LeaseTTLTooLarge, LeaseExist */
 export function decideLeaseGrant(context: ApplyContext, request: LeaseGrantRequest): Change {
@@ -35,7 +35,9 @@ export function decideLeaseRevoke(context: ApplyContext, id: bigint): Change | P
   if (keys.length <= KEYS_PER_TURN) {
     return revocation(context, id, keys.sort(compareBytewise).map(deletionOf));
   }
-  return deletionsInTurns(context, keys).then((deletions) => revocation(context, id, deletions));
+  return sortedInTurns(keys, context.nextTurn).then((order) =>
+    largeRevocation(context, id, deletionsOf(keys, order)),
+  );
 }
 
 function revocation(context: ApplyContext, id: bigint, deletions: readonly Write[]): Change {
@@ -56,6 +58,15 @@ function revocation(context: ApplyContext, id: bigint, deletions: readonly Write
   };
 }
 
+function largeRevocation(context: ApplyContext, id: bigint, deletions: Iterable<Write>): Change {
+  const { lessor, store } = context;
+  return {
+    exceedsQuota: false,
+    commit: () => commitInTurns(context, deletions).then(() => lessor.revoke(id)),
+    answer: () => ({ kind: 'plain', revision: store.revision }),
+  };
+}
+
 /** Compares latin1 strings by their bytes, like Go. */
 function compareBytewise(a: string, b: string): number {
   if (a === b) return 0;
@@ -64,16 +75,9 @@ function compareBytewise(a: string, b: string): number {
 
 const deletionOf = (key: string): Write => deletion(key, '');
 
-async function deletionsInTurns(
-  { nextTurn }: ApplyContext,
-  keys: readonly string[],
-): Promise<Write[]> {
-  const deletions: Write[] = [];
-  for (const index of await sortedInTurns(keys, nextTurn)) {
-    deletions.push(deletionOf(keys[index] as string));
-    if (deletions.length % KEYS_PER_TURN === 0) await nextTurn();
-  }
-  return deletions;
+/** One at a time: all of them together would take more memory than the keys do in the index. */
+function* deletionsOf(keys: readonly string[], order: Uint32Array): Generator<Write, void> {
+  for (const index of order) yield deletionOf(keys[index] as string);
 }
 
 /** The positions of the keys in byte order. */
@@ -87,8 +91,9 @@ async function sortedInTurns(
   const sorting = sortInSteps(keys.length, compare, 1, slice);
   for (;;) {
     const step = sorting.next();
-    if (step.done === true) return step.value;
+    // Also after the last step, so that the deletions begin in a turn of their own.
     await nextTurn();
+    if (step.done === true) return step.value;
     slice.renew();
   }
 }

@@ -60,8 +60,8 @@ export function commitWrites(
 ): Promise<void> | undefined {
   const { store } = context;
   const isLarge = touchedKeys(context, writes) > KEYS_PER_TURN || keepsMany(writes);
+  if (isLarge) return commitInTurns(context, writes);
   const transaction = store.begin();
-  if (isLarge) return commitInTurns(context, transaction, writes);
   for (const write of writes) carryOut(store, transaction, write);
   transaction.commit();
   return undefined;
@@ -101,11 +101,12 @@ function keptValue(store: MvccStore, key: string): Uint8Array {
   return valueIn(record);
 }
 
-async function commitInTurns(
+/** Like {@link commitWrites}, for writes that are known to be many. It takes them one at a time. */
+export async function commitInTurns(
   { store, nextTurn }: ApplyContext,
-  transaction: WriteTransaction,
-  writes: readonly Write[],
+  writes: Iterable<Write>,
 ): Promise<void> {
+  const transaction = store.begin();
   let sinceTurn = 0;
   for (const write of writes) {
     const { kind, key, end, trace } = write;
