@@ -19,7 +19,13 @@ export {
   isConfChangeV2,
   toConfChangeV2,
 } from './confchange/types.js';
-export { entriesSizeBytes, entrySizeBytes, fittingCount, NO_LIMIT } from './entry-size.js';
+export {
+  entriesSizeBytes,
+  entrySizeBytes,
+  fittingCount,
+  NO_LIMIT,
+  payloadsSizeBytes,
+} from './entry-size.js';
 export * from './errors.js';
 export { MemoryStorage } from './memory-storage.js';
 export {

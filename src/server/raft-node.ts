@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.js';
+import { memoryLimitBytes } from '../base/process-limits.js';
 import type { Random } from '../base/random.js';
 import { type ConfState, type MemoryStorage, RawNode } from '../raft/index.js';
 import { type Backend, Bucket } from '../storage/backend/index.js';
@@ -14,7 +15,7 @@ const MAX_UNCOMMITTED_BYTES = 48 * 1024 * 1024;
 /** Limit of committed entries passed to the apply loop: enough to keep it busy. */
 const MAX_COMMITTED_BYTES = 16 * 1024 * 1024;
 /** Limit of entries in flight to one follower. With a slow follower, they use memory on both sides. */
-const MAX_INFLIGHT_BYTES = 32 * 1024 * 1024;
+const MAX_INFLIGHT_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
 
 /** The Raft data stored in the backend. */
 export interface AppliedPosition {

@@ -7,11 +7,13 @@ import {
   isEmptySnapshot,
   type MemoryStorage,
   type Message,
+  NO_LIMIT,
   type NodeId,
   type Snapshot,
 } from '../../raft/index.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { ApplyQueue } from './apply-queue.js';
+import { UnappliedBytes } from './unapplied-bytes.js';
 
 /**
  * Further appends wait while this much is queued in the WAL. A leader may send a follower with a slow disk much
@@ -20,6 +22,18 @@ import type { ApplyQueue } from './apply-queue.js';
 const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
 /** Entries that arrive while a snapshot is loaded stay in memory. Beyond this size, they wait. */
 const MAX_BYTES_WHILE_LOADING = memoryLimitBytes(256 * 1024 * 1024, 1 / 8);
+
+/**
+ * A member that catches up writes entries faster than it applies them. They stay in memory until then, and a
+ * start reads them all. Beyond this size appends wait, and without acknowledgements the leader sends no more.
+ */
+const MAX_UNAPPLIED_BYTES = memoryLimitBytes(1024 * 1024 * 1024, 1 / 32);
+
+export interface AppendQueueOptions {
+  readonly memberId: NodeId;
+  /** See {@link MAX_UNAPPLIED_BYTES}. */
+  readonly maxUnappliedBytes?: number | undefined;
+}
 
 export interface SnapshotOwner {
   /**
@@ -44,7 +58,7 @@ export interface AppendQueueDependencies {
   readonly driver: AppendDriver;
   readonly storage: MemoryStorage;
   readonly wal: Wal;
-  readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo'>;
+  readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo' | 'isEmpty' | 'index'>;
 }
 
 /** What waits until the state of a snapshot is loaded. */
@@ -58,12 +72,16 @@ interface Loading {
 /** Makes Raft's entries, votes and snapshots durable, in order, and only then delivers the responses. */
 export class AppendQueue {
   readonly #memberId: NodeId;
+  readonly #maxUnappliedBytes: number;
   readonly #driver: AppendDriver;
   readonly #storage: MemoryStorage;
   readonly #wal: Wal;
   readonly #applies: AppendQueueDependencies['applies'];
   /** Storage-append messages that wait for a snapshot or for the disk. */
   readonly #messages: Message[] = [];
+  readonly #unapplied = new UnappliedBytes();
+  /** Appends wait for {@link resume}. */
+  #waitsForApplies = false;
   #durableIndex: number;
   #installing: Promise<void> | undefined;
   /** The index of that snapshot. Stays set after a failure: the next start completes it. */
@@ -71,13 +89,20 @@ export class AppendQueue {
   /** Set while the state of a snapshot is loaded, which is already in the log. */
   #loading: Loading | undefined;
 
-  constructor(memberId: NodeId, { driver, storage, wal, applies }: AppendQueueDependencies) {
-    this.#memberId = memberId;
+  constructor(
+    options: AppendQueueOptions,
+    { driver, storage, wal, applies }: AppendQueueDependencies,
+  ) {
+    this.#memberId = options.memberId;
+    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
     this.#driver = driver;
     this.#storage = storage;
     this.#wal = wal;
     this.#applies = applies;
     this.#durableIndex = storage.lastIndex();
+    const end = this.#durableIndex + 1;
+    if (applies.index + 1 < end)
+      this.#unapplied.add(storage.entries(applies.index + 1, end, NO_LIMIT) ?? []);
   }
 
   /** The last entry on disk. It goes back only when a leader replaces uncommitted entries. */
@@ -87,6 +112,13 @@ export class AppendQueue {
 
   add(message: Message): void {
     this.#messages.push(message);
+    this.#pump();
+  }
+
+  /** Continues if enough entries were applied. Call it when Raft has handed out all that can be applied. */
+  resume(): void {
+    if (!this.#waitsForApplies) return;
+    this.#waitsForApplies = false;
     this.#pump();
   }
 
@@ -112,12 +144,24 @@ export class AppendQueue {
     }
   }
 
-  /** Appends wait while the WAL's queue is full, and until a snapshot before them is in the WAL. */
+  /**
+   * Appends wait while the WAL's queue is full, while too much is not applied, and until a snapshot before them
+   * is in the WAL.
+   */
   #mustWait(message: Message): boolean {
     if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
-    if (this.#installing === undefined) return false;
+    if (this.#installing === undefined) {
+      this.#waitsForApplies ||= this.#isTooFarAhead();
+      return this.#waitsForApplies;
+    }
     const entriesBytes = this.#loading?.entriesBytes ?? Number.POSITIVE_INFINITY;
     return entriesBytes > MAX_BYTES_WHILE_LOADING || snapshotOf(message) !== undefined;
+  }
+
+  /** With nothing to apply, Raft may need the next write before it hands out more, so that must not wait. */
+  #isTooFarAhead(): boolean {
+    const { index, isEmpty } = this.#applies;
+    return this.#unapplied.after(index) > this.#maxUnappliedBytes && !isEmpty;
   }
 
   #write(message: Message): void {
@@ -128,6 +172,7 @@ export class AppendQueue {
     // Readers of the storage see the entries before they are durable. Raft treats them as stable only after
     // it gets the responses below.
     this.#storage.append(entries);
+    this.#unapplied.add(entries);
     if (this.#loading !== undefined) this.#loading.entriesBytes += entriesSizeBytes(entries);
     this.#wal.append(hardState, entries, (error) => {
       if (error !== null) {
@@ -179,6 +224,7 @@ export class AppendQueue {
     this.#durableIndex = message.entries.at(-1)?.index ?? index;
     this.#storage.applySnapshot(snapshot);
     this.#storage.append(message.entries);
+    this.#unapplied.add(message.entries);
     const hardState = hardStateOf(message);
     if (hardState !== undefined) this.#storage.setHardState(hardState);
     this.#respond(message.responses);

@@ -67,6 +67,15 @@ export class ApplyQueue {
     this.#index = node.appliedIndex;
   }
 
+  /** The last entry that was given to the applier. */
+  get index(): number {
+    return this.#index;
+  }
+
+  get isEmpty(): boolean {
+    return this.#messages.length === 0;
+  }
+
   add(message: Message): void {
     const { committedIndex } = this.#node;
     const { durableIndex } = this.#driver;

@@ -20,11 +20,16 @@ import {
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
-import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
+import {
+  type AppendDriver,
+  AppendQueue,
+  type AppendQueueOptions,
+  type SnapshotOwner,
+} from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { HeldProposals } from './held-proposals.js';
 
-export interface RaftDriverOptions {
+export interface RaftDriverOptions extends Pick<AppendQueueOptions, 'maxUnappliedBytes'> {
   readonly tickMs: number;
 }
 
@@ -90,12 +95,15 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.#logger = logger.child('server/raft');
     this.#held = new HeldProposals(clock);
     this.#applies = new ApplyQueue({ driver: this, node, backend, clock });
-    this.#appends = new AppendQueue(node.id, {
-      driver: this,
-      storage,
-      wal,
-      applies: this.#applies,
-    });
+    this.#appends = new AppendQueue(
+      { memberId: node.id, maxUnappliedBytes: options.maxUnappliedBytes },
+      {
+        driver: this,
+        storage,
+        wal,
+        applies: this.#applies,
+      },
+    );
   }
 
   /**
@@ -361,6 +369,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.#isProcessing = true;
     try {
       while (!this.#isStopped && this.#node.hasReady()) this.#handleReady();
+      this.#appends.resume();
     } catch (error) {
       this.fail(error);
     } finally {

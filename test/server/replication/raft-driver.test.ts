@@ -56,7 +56,10 @@ async function createDriver(
     { storage, random: systemRandom, logger: silentLogger },
   );
   const backend = new Room();
-  const driver = new RaftDriver({ tickMs: 10 }, { node, storage, wal, backend, ...tools });
+  const driver = new RaftDriver(
+    { tickMs: 10, maxUnappliedBytes: 10_000 },
+    { node, storage, wal, backend, ...tools },
+  );
   const applied: string[] = [];
   const sent: Message[] = [];
   driver.attach({
@@ -196,4 +199,46 @@ test('a member that loads a snapshot acknowledges and votes, and applies entries
   load();
   await until(() => applied.length > 0);
   assert.deepEqual(applied, ['a']);
+});
+
+/** One of three members, whose backend is full. Each call of `append` sends it an entry of 4 KB. */
+async function startSlowFollower(cleanup: Cleanup) {
+  const storage = new MemoryStorage();
+  storage.applySnapshot(snapshotAt(1));
+  const created = await createDriver(cleanup, storage, (_, persist) => persist());
+  created.backend.isFull = true;
+  const receive = (fields: Parameters<typeof createMessage>[0]): void =>
+    created.driver.receive([createMessage({ from: 2n, to: 1n, term: 1, ...fields })]);
+  const append = async (index: number, commit = index): Promise<void> => {
+    const entries = [entryAt(index, 'x'.repeat(4000))];
+    receive({ type: MessageType.append, index: index - 1, logTerm: 1, entries, commit });
+    await new Promise((written) => created.wal.sync(written));
+  };
+  const acknowledged = (): number => Math.max(...created.sent.map(({ index }) => index));
+  return { ...created, storage, receive, append, acknowledged };
+}
+
+test('a follower takes no more entries while too many wait to be applied', async (context) => {
+  const { append, acknowledged, storage, backend, applied } = await startSlowFollower(context);
+  for (let index = 2; index <= 20; index++) await append(index);
+  assert.deepEqual([applied.length, storage.lastIndex(), acknowledged()], [1, 5, 5]);
+  backend.make();
+  await until(() => applied.length === 19);
+  assert.equal(acknowledged(), 20);
+});
+
+test('entries that cannot be applied yet do not keep others from being written', async (context) => {
+  const { append, acknowledged } = await startSlowFollower(context);
+  for (let index = 2; index <= 20; index++) await append(index, 1);
+  assert.equal(acknowledged(), 20);
+});
+
+test('a vote and a snapshot get past the entries that wait', async (context) => {
+  const { append, receive, backend, driver, sent } = await startSlowFollower(context);
+  for (let index = 2; index <= 20; index++) await append(index);
+  receive({ type: MessageType.vote, from: 3n, term: 2, index: 30, logTerm: 1 });
+  receive({ type: MessageType.snapshot, from: 3n, term: 2, snapshot: snapshotAt(30) });
+  backend.make();
+  await until(() => driver.reportedIndex === 30);
+  assert.ok(sent.some(({ type, reject }) => type === MessageType.voteResponse && !reject));
 });

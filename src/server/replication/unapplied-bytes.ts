@@ -1,0 +1,28 @@
+import { type Entry, payloadsSizeBytes } from '../../raft/index.js';
+import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
+
+/** The memory of the entries that are in the log and not applied yet, counted by whole appends. */
+export class UnappliedBytes {
+  readonly #appends: { readonly lastIndex: number; readonly sizeBytes: number }[] = [];
+  #sizeBytes = 0;
+
+  /** The entries replace those from their first index on. */
+  add(entries: readonly Entry[]): void {
+    const [first] = entries;
+    if (first === undefined) return;
+    while ((this.#appends.at(-1)?.lastIndex ?? 0) >= first.index) {
+      this.#sizeBytes -= this.#appends.pop()?.sizeBytes ?? 0;
+    }
+    const sizeBytes = payloadsSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES;
+    this.#appends.push({ lastIndex: first.index + entries.length - 1, sizeBytes });
+    this.#sizeBytes += sizeBytes;
+  }
+
+  /** Forgets the appends up to an applied entry, and returns the size of the rest. */
+  after(appliedIndex: number): number {
+    while ((this.#appends[0]?.lastIndex ?? Number.POSITIVE_INFINITY) <= appliedIndex) {
+      this.#sizeBytes -= this.#appends.shift()?.sizeBytes ?? 0;
+    }
+    return this.#sizeBytes;
+  }
+}
