@@ -66,7 +66,7 @@ export interface Disk {
   fileSizeBytes(path: string): Promise<number>;
   /** When the file was last modified, in system time; undefined if unknown. */
   writtenUnixMs(path: string): Promise<number | undefined>;
-  /** The space available to this process on the file system of `path`. */
+  /** The space available to this process on the file system of `path`; infinite if that reports no size. */
   freeBytes(path: string): Promise<number>;
   /** The names of the entries in ascending order. */
   readDirectory(path: string): Promise<string[]>;
@@ -228,6 +228,15 @@ export function promised(call: (done: DiskCallback) => void): Promise<void> {
   });
 }
 
+/** ramfs, a tmpfs without a limit and some FUSE file systems report no blocks at all. They are not full. */
+export function freeBytesOf({
+  blocks,
+  bavail,
+  bsize,
+}: Pick<fs.StatsFs, 'blocks' | 'bavail' | 'bsize'>): number {
+  return blocks === 0 && bavail === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+}
+
 /** The file system of an operating system, through Node's thread pool. */
 export const diskOf = (platform: NodeJS.Platform): Disk => ({
   isLocked,
@@ -260,8 +269,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
     return Math.ceil((await stat(path)).mtimeMs);
   },
   async freeBytes(path) {
-    const { bavail, bsize } = await statfs(path);
-    return bavail * bsize;
+    return freeBytesOf(await statfs(path));
   },
   async readDirectory(path) {
     return (await readdir(path)).sort();

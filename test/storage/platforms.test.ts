@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { type Disk, diskOf, nodeDisk, promised } from '../../src/storage/disk.js';
+import { type Disk, diskOf, freeBytesOf, nodeDisk, promised } from '../../src/storage/disk.js';
 import { createWal } from '../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../support/directories.js';
 
@@ -52,4 +52,10 @@ test('a new log is renamed while nothing in it is open, as Windows demands', asy
   const tools = { disk, clock: systemClock, logger: silentLogger };
   await (await createWal({ directory }, tools, Buffer.from('metadata'))).close();
   assert.deepEqual(openAtRenames, [0]);
+});
+
+test('a file system that reports no size is not taken for a full one', () => {
+  assert.equal(freeBytesOf({ blocks: 0, bavail: 0, bsize: 4096 }), Number.POSITIVE_INFINITY);
+  assert.equal(freeBytesOf({ blocks: 100, bavail: 0, bsize: 4096 }), 0);
+  assert.equal(freeBytesOf({ blocks: 100, bavail: 2, bsize: 4096 }), 8192);
 });

@@ -30,6 +30,8 @@ const DEFAULT_MAX_PENDING_BYTES = 128 * 1024 * 1024;
 /** How long a new commit index may wait to be written together with the next append. */
 const UNSYNCED_DELAY_MS = 100;
 const SLOW_SYNC_MS = 1000;
+/** A disk that reports no size is taken to have room for this many segments, which `--max-wals` keeps anyway. */
+const ASSUMED_FREE_SEGMENTS = 5;
 
 export interface WalOptions {
   /** The directory of the segments, by default `<data-dir>/member/wal` in etcd. */
@@ -223,7 +225,10 @@ export class Wal {
 
   /** How large the segments that are not released could grow, if they took half of what the disk has for them. */
   async affordableBytes(): Promise<number> {
-    const freeBytes = await this.#dependencies.disk.freeBytes(this.#directory).catch(() => 0);
+    const reportedBytes = await this.#dependencies.disk.freeBytes(this.#directory).catch(() => 0);
+    const freeBytes = Number.isFinite(reportedBytes)
+      ? reportedBytes
+      : ASSUMED_FREE_SEGMENTS * this.#segmentSizeBytes;
     return (freeBytes + this.#segments.length * this.#segmentSizeBytes) / 2;
   }
 

@@ -299,6 +299,14 @@ describe('segments', () => {
     await assert.rejects(openWal(SMALL, dependencies(disk)), WalDirectoryError);
   });
 
+  it('may not pile up on a disk that reports no size', async () => {
+    const disk = new MemoryDisk();
+    disk.freeBytes = async () => Number.POSITIVE_INFINITY;
+    const wal = await createWal(SMALL, dependencies(disk), METADATA);
+    assert.equal(await wal.affordableBytes(), 3 * 4096);
+    await wal.close();
+  });
+
   it('keep as many files as --max-wals says, and all with 0', async () => {
     const disk = new MemoryDisk();
     const wal = await createWal(SMALL, dependencies(disk), METADATA);
