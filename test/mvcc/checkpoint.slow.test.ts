@@ -5,6 +5,7 @@ import {
   existsSync,
   readFileSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -386,4 +387,45 @@ test('compactions go on if no checkpoint can be written, and do not try one each
   const next = await start(path, model, NEVER);
   await next.assertAsModel();
   await next.stop();
+});
+
+test('a checkpoint leaves the last 64 MiB of the disk, and a stale one gives its room back', async (t) => {
+  const { path, model } = await checkpointedStore(t);
+  const disk = { ...nodeDisk, freeBytes: async () => 64 << 20 };
+  const run = await start(path, model, 20_000, disk);
+  run.write(remove('leased'));
+  run.write(put('other'));
+  await run.compact(model.revision);
+  assert.equal(run.store.upkeepCounts.checkpoints, 0);
+  await until(() => !existsSync(fileIn(path)));
+  await run.assertAsModel();
+  await run.stop();
+});
+
+test('a checkpoint ends before it has filled the disk', async (t) => {
+  const path = join(temporaryDirectory(t), 'store');
+  const partBytes = (): number =>
+    statSync(`${fileIn(path)}.part`, { throwIfNoEntry: false })?.size ?? 0;
+  let leastFreeBytes = 70 << 20;
+  const disk = { ...nodeDisk, freeBytes: async () => (70 << 20) - partBytes() };
+  const run = await start(path, new Model(), NEVER, disk);
+  async function* blocks(): AsyncGenerator<Buffer> {
+    for (let count = 0; count < 160; count++) {
+      yield Buffer.alloc(64 << 10);
+      leastFreeBytes = await disk.freeBytes();
+    }
+  }
+  await assert.rejects(run.backend.checkpoint.write(blocks()), /too little free space/);
+  assert.ok(leastFreeBytes >= 64 << 20);
+  assert.equal(partBytes(), 0);
+  await run.stop();
+});
+
+test('a start removes the checkpoint that a crash has interrupted', async (t) => {
+  const { path, model } = await checkpointedStore(t);
+  writeFileSync(`${fileIn(path)}.part`, 'half');
+  const run = await start(path, model, NEVER);
+  assert.equal(existsSync(`${fileIn(path)}.part`), false);
+  assert.equal(run.reads.atStart, 0);
+  await run.stop();
 });

@@ -103,10 +103,14 @@ export class Checkpointer {
     this.#wakeBytes = Number.POSITIVE_INFINITY;
     if (this.#isStopped || this.#running !== undefined || compactor.isTrimming) return;
     const isStale = this.#revision !== undefined && this.#revision < this.#removalRevision;
-    if (isStale || this.#revision === undefined) this.#tailBytes = this.#wholeBytes;
+    if (isStale) {
+      // No start can use it, and the next one may need its room.
+      this.#run(() => this.#remove());
+      return;
+    }
+    if (this.#revision === undefined) this.#tailBytes = this.#wholeBytes;
     if (this.#tailBytes < dueBytes) {
       this.#wakeBytes = dueBytes;
-      if (isStale) this.#run(() => this.#remove());
       return;
     }
     const isUrgent = this.#tailBytes >= dueBytes * URGENT_FACTOR;

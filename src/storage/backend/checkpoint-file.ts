@@ -13,6 +13,13 @@ export const CHECKPOINT_NAME = 'index.checkpoint';
 const FRAME_BYTES = 8;
 /** A file's size and last checksum. */
 const SEAL_BYTES = 12;
+/**
+ * A checkpoint only saves time, so it leaves the room that freeing space needs. If it filled the disk, even for
+ * a moment, the next write to the WAL would stop the member.
+ */
+const RESERVED_DISK_BYTES = 64 << 20;
+/** The free space is checked whenever the file has grown by this much. */
+const ROOM_CHECK_BYTES = 1 << 20;
 
 export interface CheckpointOwner {
   readonly isBusy: boolean;
@@ -44,13 +51,17 @@ export interface CheckpointFileDependencies {
  * After a crash the old or the new file is in place, and the record has the seals of both.
  */
 export class CheckpointFile {
+  readonly #directory: string;
   readonly #path: string;
+  readonly #partPath: string;
   readonly #disk: Disk;
   readonly #store: CheckpointOwner;
   readonly #local: LocalRecords;
 
   constructor(directory: string, { disk, store, local }: CheckpointFileDependencies) {
+    this.#directory = directory;
     this.#path = join(directory, CHECKPOINT_NAME);
+    this.#partPath = `${this.#path}.part`;
     this.#disk = disk;
     this.#store = store;
     this.#local = local;
@@ -71,9 +82,9 @@ export class CheckpointFile {
     if (hasCheckpoints) this.#local.put(REMOVAL_KEY, encodeNumber(revision));
   }
 
-  /** Replaces the file. If this rejects, the old one stays. */
+  /** Replaces the file. If this rejects, as it does on a nearly full disk, the old one stays. */
   async write(blocks: AsyncIterable<Buffer>): Promise<void> {
-    const partPath = `${this.#path}.part`;
+    const partPath = this.#partPath;
     let crc = 0;
     let sizeBytes = 0;
     async function* frames(): AsyncGenerator<Buffer> {
@@ -88,12 +99,31 @@ export class CheckpointFile {
     }
     try {
       const file = await this.#disk.open(partPath, 'create');
-      await writeBlocks(file, frames()).finally(() => file.close());
+      await writeBlocks(file, this.#whileRoom(frames())).finally(() => file.close());
       await this.#seal(sealOf(sizeBytes, crc));
       await this.#disk.rename(partPath, this.#path);
     } catch (error) {
       await this.#disk.removeTree(partPath).catch(() => {});
       throw error;
+    }
+  }
+
+  async *#whileRoom(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let allowedBytes = 0;
+    for await (const block of blocks) {
+      if (block.length > allowedBytes) {
+        allowedBytes = block.length + ROOM_CHECK_BYTES;
+        // Not every file system reports its free space.
+        const freeBytes = await this.#disk
+          .freeBytes(this.#directory)
+          .catch(() => Number.POSITIVE_INFINITY);
+        // The writer may still hold the blocks since the last check.
+        if (freeBytes < RESERVED_DISK_BYTES + allowedBytes + ROOM_CHECK_BYTES) {
+          throw new Error(`${this.#directory} has too little free space: ${freeBytes} bytes`);
+        }
+      }
+      allowedBytes -= block.length;
+      yield block;
     }
   }
 
@@ -108,10 +138,12 @@ export class CheckpointFile {
   }
 
   /**
-   * The blocks; none if there is no file. Nothing that was read may be used before the end.
+   * The blocks; none if there is no file. Nothing that was read may be used before the end. It is called
+   * when a store is loaded, so it also removes what an interrupted write has left.
    * @throws BackendCorruptError if the file is damaged or not this store's
    */
   async *read(): AsyncGenerator<Buffer, void> {
+    if (await this.#disk.exists(this.#partPath)) await this.#disk.removeTree(this.#partPath);
     if (!(await this.#disk.exists(this.#path))) return;
     const file = await this.#disk.open(this.#path, 'read');
     try {
