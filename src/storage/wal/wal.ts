@@ -195,13 +195,14 @@ export class Wal {
 
   /**
    * Releases the segments that a start at `snapshotIndex` does not read: those before the newest one whose
-   * first index is lower. {@link purge} then deletes them.
+   * first index is lower. {@link purge} then deletes them. Returns whether there were any.
    */
-  release(snapshotIndex: number): void {
+  release(snapshotIndex: number): boolean {
     let keepFrom = this.#segments.findIndex((segment) => segment.firstIndex >= snapshotIndex) - 1;
     if (keepFrom === -2) keepFrom = this.#segments.length - 1;
     if (keepFrom > 0) this.#segments = this.#segments.slice(keepFrom);
     this.#marks.forgetBefore(this.#segments[0]?.sequence ?? 0);
+    return keepFrom > 0;
   }
 
   /**
@@ -234,7 +235,7 @@ export class Wal {
 
   /**
    * Deletes the oldest released segments while there are more than `maxSegments` files; 0: never. Resolves to
-   * the deleted paths. The owner calls it every 30 s.
+   * the deleted paths.
    */
   async purge(maxSegments: number): Promise<string[]> {
     const removed: string[] = [];

@@ -46,7 +46,7 @@ async function restartTruncator(
   mkdirSync(snapDirectory);
   const failed = (error: Error): never => assert.fail(error);
   const wal = await createWal(
-    { directory: join(dir, 'wal') },
+    { directory: join(dir, 'wal'), segmentSizeBytes: 4096 },
     { disk: nodeDisk, clock: systemClock, logger: silentLogger, onFailure: failed },
     Buffer.alloc(4),
   );
@@ -72,7 +72,8 @@ async function restartTruncator(
     { truncatedIndex, appliedIndex },
   );
   test.after(() => truncator.whenEnded());
-  return { storage, truncator, held, raft, files: () => readdirSync(snapDirectory) };
+  const segments = () => readdirSync(join(dir, 'wal'));
+  return { storage, truncator, held, raft, wal, segments, files: () => readdirSync(snapDirectory) };
 }
 
 describe('applied entries', () => {
@@ -113,6 +114,17 @@ describe('a truncation of the Raft log', () => {
     assert.equal(storage.firstIndex(), 250);
     assert.equal(storage.snapshot()?.metadata.index, 300);
     assert.deepEqual(files(), ['0000000000000001-000000000000012c.snap']);
+  });
+
+  it('deletes the segments beyond --max-wals at once', async (test) => {
+    const { truncator, wal, segments } = await createTruncator(test, 300);
+    for (let first = 1; first < 300; first += 30) {
+      const entries = entriesTo(first, first + 29, Buffer.alloc(200));
+      await new Promise((written) => wal.append(undefined, entries, written));
+    }
+    truncator.truncateIfDue(300, conf(1n));
+    await truncator.whenEnded();
+    assert.equal(segments().length, 5);
   });
 
   it('can be asked for, and newcomers get a snapshot then', async (test) => {
