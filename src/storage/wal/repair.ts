@@ -1,4 +1,5 @@
 /** Removes an incomplete record at the end of a WAL. */
+import { join } from 'node:path';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
@@ -7,6 +8,9 @@ import { WalDirectoryError, WalTornError } from './errors.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';
 
+const COPY_SUFFIX = '.broken';
+/** The copy leaves the room that freeing space needs. */
+const RESERVED_DISK_BYTES = 64 << 20;
 const COPY_CHUNK_BYTES = 1 << 18;
 const ZEROS = Buffer.alloc(COPY_CHUNK_BYTES);
 
@@ -25,7 +29,7 @@ export async function repairWal(disk: Disk, directory: string, logger: Logger): 
   } catch (error) {
     if (!(error instanceof WalTornError)) throw error;
     logger.warn('repairing a torn WAL segment', { path: last.path, offset: error.offset });
-    await keepCopy(disk, last.path, logger);
+    await keepCopy(disk, directory, last.path, logger);
     const file = await disk.open(last.path, 'write');
     try {
       await file.truncate(error.offset);
@@ -39,10 +43,25 @@ export async function repairWal(disk: Disk, directory: string, logger: Logger): 
   }
 }
 
-/** A full disk is often why the record is incomplete, so the repair must not need more than there is. */
-async function keepCopy(disk: Disk, path: string, logger: Logger): Promise<void> {
-  const copy = `${path}.broken`;
+/**
+ * A full disk is often why the record is incomplete, so the repair must not need more than there is. Any kill
+ * can tear a write, so the copy replaces those of earlier repairs.
+ */
+async function keepCopy(
+  disk: Disk,
+  directory: string,
+  path: string,
+  logger: Logger,
+): Promise<void> {
+  const copy = path + COPY_SUFFIX;
   try {
+    for (const name of await disk.readDirectory(directory)) {
+      if (name.endsWith(`.wal${COPY_SUFFIX}`)) await disk.remove(join(directory, name));
+    }
+    const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+    if (freeBytes < RESERVED_DISK_BYTES + (await disk.fileSizeBytes(path))) {
+      throw new Error(`too little free space: ${freeBytes} bytes`);
+    }
     await copyFile(disk, path, copy);
   } catch (error) {
     logger.warn('no copy of the torn WAL segment is kept', { path, error: errorText(error) });

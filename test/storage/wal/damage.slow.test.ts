@@ -193,6 +193,25 @@ describe('repair', () => {
     assert.equal(await repairWal(disk, '/wal', silentLogger), false);
   });
 
+  for (const [title, freeBytes, suffixes] of [
+    ['keeps only the newest copy', 1e9, ['', '.broken']],
+    ['leaves the last 64 MiB of the disk', 64 << 20, ['']],
+  ] as const) {
+    it(title, async () => {
+      const log = await writeLog();
+      const disk = new MemoryDisk();
+      disk.freeBytes = async () => freeBytes;
+      await disk.makeDirectory('/wal');
+      disk.setContent('/wal/0000000000000000-0000000000000007.wal.broken', Buffer.from('earlier'));
+      disk.setContent(log.path, log.bytes.subarray(0, (log.entryEnds[4] ?? 0) + 100));
+      assert.equal(await repairWal(disk, '/wal', silentLogger), true);
+      assert.deepEqual(
+        disk.paths(),
+        suffixes.map((suffix) => log.path + suffix),
+      );
+    });
+  }
+
   it('needs no room for the copy', async () => {
     const log = await writeLog();
     const disk = new (class extends MemoryDisk {
