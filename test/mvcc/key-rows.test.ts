@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '../../src/base/random.js';
+import { Histories, MAIN } from '../../src/mvcc/key-index/histories.js';
 import { KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
 import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
 import { sizeOf } from '../../src/mvcc/sized-code.js';
@@ -95,4 +96,14 @@ test('the bytes of removed keys are given back', () => {
   for (let row = 0; row < 1024; row++) rows.add('k'.repeat(4000));
   for (let row = 1; row < 1024; row++) rows.remove(row);
   assert.ok(rows.chunkOf(0).keys.bufferOf(0).length <= 8000);
+});
+
+test('the room of dropped versions is given back, also if each key keeps one', () => {
+  const histories = new Histories(100);
+  for (let row = 0; row < 100; row++) {
+    for (let main = 1; main <= 200; main++) histories.push(row, main, 0);
+    histories.drop(row, 199);
+  }
+  assert.ok(histories.sharedBytes < 16_000, `${histories.sharedBytes} bytes`);
+  for (let row = 0; row < 100; row++) assert.equal(histories.numberAt(row, 0, MAIN), 200);
 });

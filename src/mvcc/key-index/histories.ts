@@ -44,6 +44,11 @@ export class Histories {
     return this.#usedVersions === 0;
   }
 
+  /** The size of the array that the rows share; for tests. */
+  get sharedBytes(): number {
+    return this.#shared.byteLength;
+  }
+
   count(index: number): number {
     return this.#place(index, LENGTH) + (this.#sealed?.get(index)?.count ?? 0);
   }
@@ -112,8 +117,10 @@ export class Histories {
     const length = this.#place(index, LENGTH);
     this.#shared.copyWithin(offset * 2, (offset + rest) * 2, (offset + length) * 2);
     this.#places[index * PLACE_NUMBERS + LENGTH] = length - rest;
-    if (length > rest) return;
-    this.#setRoom(index, 0);
+    // A key that was written often once, and now and then ever since, must not keep the room of that time.
+    let room = length > rest ? this.#place(index, ROOM) : 0;
+    while (room > 0 && (length - rest) * 4 <= room) room /= 2;
+    this.#setRoom(index, room);
     const capacity = this.#shared.length / 2;
     if (capacity > MIN_CAPACITY_VERSIONS && this.#usedVersions * 4 < capacity)
       this.#repack(this.#usedVersions * GROWTH);
