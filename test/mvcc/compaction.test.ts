@@ -308,3 +308,18 @@ test('a compaction does not write into an entry that begins as soon as the store
   assert.equal(await store.compact(4), 'finished');
   assert.deepEqual(keptRevisions(records), ['4']);
 });
+
+test('compactions that come faster than they end are merged', async () => {
+  const records = new MemoryStore();
+  const store = await openStore(records);
+  const outcomes = Array.from({ length: 200 }, (_, round) => {
+    put(store, 'a', `${round}`);
+    return store.compact(store.revision);
+  });
+  assert.deepEqual(new Set(await Promise.all(outcomes)), new Set(['finished']));
+  assert.deepEqual(keptRevisions(records), ['201']);
+  assert.equal(
+    store.compactionCounts.durationsMs.counts.reduce((sum, count) => sum + count),
+    16,
+  );
+});

@@ -48,10 +48,14 @@ interface Job {
   readonly hashed: boolean;
   /** Time since the previous compaction; infinite for the first one. */
   readonly intervalMs: number;
+  readonly outcome: Promise<CompactionOutcome>;
   readonly resolve: (outcome: CompactionOutcome) => void;
 }
 
 const RETRIES = { firstMs: 10_000, longestMs: 10 * 60_000 };
+
+/** Clients may compact faster than records are removed. Further compactions are merged into the last one. */
+const MAX_WAITING_JOBS = 16;
 
 class Interrupted extends Error {}
 
@@ -157,16 +161,25 @@ export class Compactor {
     const nowMs = this.dependencies.clock.nowMs();
     const intervalMs = nowMs - this.enqueuedMs;
     this.enqueuedMs = nowMs;
-    return new Promise((resolve) => {
-      this.jobs.push({ revision, previous, hashed, intervalMs, resolve });
-      if (this.isRunning) {
-        // It replaces a failed compaction that waits to be tried again.
-        this.wakeResting?.();
-        return;
-      }
+    const last = this.jobs[MAX_WAITING_JOBS - 1];
+    if (last !== undefined) {
+      // It removes all that the earlier one would. Neither has a hash, since others are unfinished.
+      this.jobs[MAX_WAITING_JOBS - 1] = { ...last, revision, intervalMs };
+      return last.outcome;
+    }
+    let resolve: Job['resolve'] = () => {};
+    const outcome = new Promise<CompactionOutcome>((settle) => {
+      resolve = settle;
+    });
+    this.jobs.push({ revision, previous, hashed, intervalMs, outcome, resolve });
+    if (this.isRunning) {
+      // It replaces a failed compaction that waits to be tried again.
+      this.wakeResting?.();
+    } else {
       this.isRunning = true;
       this.running = this.runAll();
-    });
+    }
+    return outcome;
   }
 
   private async runAll(): Promise<void> {
