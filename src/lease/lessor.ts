@@ -34,6 +34,8 @@ export interface LessorObserver {
   scheduled(lease: Lease): void;
   /** The last checkpoint is too low, because the lease was renewed before the checkpoint was applied. */
   understated(lease: Lease): void;
+  /** The lease is gone. */
+  revoked(id: bigint): void;
   /** This member is no longer the leader. */
   demoted(): void;
 }
@@ -213,6 +215,7 @@ export class Lessor {
   revoke(id: bigint): void {
     this.#leases.delete(id);
     this.#beingCheckpointed.delete(id);
+    this.#observer?.revoked(id);
     this.counts.revoked++;
     this.#records.deleteLease(leaseRecordKey(id));
     this.revocationWaits.wake(id);

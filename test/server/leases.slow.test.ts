@@ -23,6 +23,7 @@ import { LeaseInternalRequest } from '../../src/proto/generated/leasepb.js';
 import { NOBODY, RequestKind } from '../../src/proto/internal-request.js';
 import { MemberLeases } from '../../src/server/leases/index.js';
 import { LeadershipCheck } from '../../src/server/leases/leadership-check.js';
+import { LeaseCheckpoints } from '../../src/server/leases/lease-checkpoints.js';
 import { OwnRequests } from '../../src/server/own-requests.js';
 import { FACTS } from '../support/facts.js';
 import { ManualClock } from '../support/manual-clock.js';
@@ -774,6 +775,17 @@ describe('Lease checkpoints', () => {
     assert.equal(await leases.requests.renew(1n), 900);
     assert.deepEqual(checkpointsOf(state.proposed), [[1n, 0]]);
     assert.equal(leases.requests.renewNow(1n), 900);
+  });
+
+  it('are not planned for leases that are revoked', () => {
+    const { clock, lessor, lead } = createMember();
+    const leadership = { isConfirmed: true, confirm: async () => true };
+    const requests = { checkpointLeases() {} };
+    const checkpoints = new LeaseCheckpoints({}, { clock, lessor, leadership, requests });
+    lead();
+    for (const id of [1n, 2n, 3n]) lessor.grant(id, 900);
+    for (const id of [1n, 3n]) lessor.revoke(id);
+    assert.equal(checkpoints.plannedLeases, 1);
   });
 
   it('end when another member leads', () => {

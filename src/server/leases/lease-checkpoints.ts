@@ -42,11 +42,17 @@ export class LeaseCheckpoints {
     dependencies.lessor.observe({
       scheduled: (lease) => this.#schedule(lease),
       understated: ({ id }) => void this.#understated.add(id),
+      revoked: (id) => void this.#due.delete(id),
       demoted: () => {
         this.#due.clear();
         this.#understated.clear();
       },
     });
+  }
+
+  /** Number of leases whose checkpoint is planned; for tests. */
+  get plannedLeases(): number {
+    return this.#due.size;
   }
 
   start(): void {
