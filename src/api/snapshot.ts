@@ -26,11 +26,20 @@ export const PATIENCE_MS = 10_000;
 /** … plus this much for each message that it has read: 128 KB/s in the long run. */
 const PATIENCE_PER_MESSAGE_MS = 250;
 const PATIENCE_CHECK_MS = 1000;
+/**
+ * An open snapshot keeps tables on disk that are deleted otherwise. So a client that has read nothing for this
+ * long is disconnected, if the disk has less than {@link LOW_DISK_BYTES} free.
+ */
+const STALLED_MS = 60_000;
+/** Room for the next WAL files, and for a merge of LevelDB's tables. */
+const LOW_DISK_BYTES = 256e6;
 
-/** The parts of a member that a snapshot needs: its state and the version of the storage format. */
+/** The parts of a member that a snapshot needs: its state, the version of the storage format, and its disk. */
 export type SnapshotSource = {
   readonly backend: KvorumServer['backend'];
   readonly cluster: Pick<KvorumServer['cluster'], 'storageVersion'>;
+  readonly disk: Pick<KvorumServer['disk'], 'freeBytes'>;
+  readonly options: Pick<KvorumServer['options'], 'dataDir'>;
 };
 
 /** Maintenance.Snapshot: sends the database as a file, followed by its SHA-256. */
@@ -128,7 +137,7 @@ class SnapshotCall implements StreamReceiver {
 
   /**
    * Resolves when the client has read enough, or is gone. A client that reads too slowly while others wait is
-   * disconnected.
+   * disconnected, and so is one that has stopped reading while the disk is nearly full.
    */
   async #waitForClient(): Promise<void> {
     const { clock, places } = this.#dependencies;
@@ -136,6 +145,7 @@ class SnapshotCall implements StreamReceiver {
     const stopChecking = clock.setInterval(() => {
       const isSlow = clock.nowMs() - startMs >= this.#patienceMs;
       if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
+      else if (clock.nowMs() - startMs >= STALLED_MS) void this.#endIfDiskIsLow();
     }, PATIENCE_CHECK_MS);
     await new Promise<void>((resolve) => {
       this.#resume = resolve;
@@ -143,5 +153,14 @@ class SnapshotCall implements StreamReceiver {
     stopChecking();
     const leftMs = this.#patienceMs - (clock.nowMs() - startMs) + PATIENCE_PER_MESSAGE_MS;
     this.#patienceMs = Math.min(PATIENCE_MS, Math.max(0, leftMs));
+  }
+
+  async #endIfDiskIsLow(): Promise<void> {
+    const { disk, options } = this.#dependencies.server;
+    const messages = this.#messages;
+    // Not every file system reports its free space.
+    const freeBytes = await disk.freeBytes(options.dataDir).catch(() => Number.POSITIVE_INFINITY);
+    const isStalled = messages === this.#messages && !this.#closed.signal.aborted;
+    if (isStalled && freeBytes < LOW_DISK_BYTES) this.#call.end(slowStreamError());
   }
 }

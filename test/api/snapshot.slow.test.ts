@@ -15,6 +15,7 @@ import { checkPages } from '../storage/bolt/page-census.js';
 import { type Content, lookUp, numberedPairs, readContent } from '../storage/bolt/support.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { until } from '../support/wait.js';
 
 const VERSION = '3.7.0';
 const BLOB_BYTES = 32_768;
@@ -69,8 +70,16 @@ class RecordedCall extends EventEmitter implements StreamCall {
   }
 }
 
-function methodOf(backend: Backend, clock: Clock = systemClock): StreamMethod {
-  return snapshotMethod({ backend, cluster: { storageVersion: VERSION } }, clock);
+function methodOf(
+  backend: Backend,
+  clock: Clock = systemClock,
+  room = { freeBytes: 1e12 },
+): StreamMethod {
+  const disk = { freeBytes: async () => room.freeBytes };
+  return snapshotMethod(
+    { backend, cluster: { storageVersion: VERSION }, disk, options: { dataDir: '' } },
+    clock,
+  );
 }
 
 async function openBackend(test: TestContext, pairs: [Buffer, Buffer][] = []): Promise<Backend> {
@@ -208,6 +217,23 @@ describe('Maintenance.Snapshot', () => {
     assert.deepEqual(endedOf(calls), [0, 2, 3, 20]);
     await next;
     for (const call of calls) call.receiver.closed();
+  });
+
+  it('waits for a client that has stopped reading only while the disk has room', async (test) => {
+    const backend = await openBackend(test, numberedPairs(3000, 500));
+    const clock = new ManualClock();
+    const room = { freeBytes: 1e9 };
+    const call = new RecordedCall(backend, methodOf(backend, clock, room));
+    call.room = 1;
+    call.receiver.message(SnapshotRequest.encode({}));
+    await once(call, 'full');
+    clock.advance(600_000);
+    await turns();
+    assert.equal(backend.openViewCount, 1);
+    room.freeBytes = 100e6;
+    clock.advance(1000);
+    await until(() => backend.openViewCount === 0);
+    assert.deepEqual(endedOf([call]), [0]);
   });
 
   it('ends with an error if the store is closed meanwhile', async (test) => {
