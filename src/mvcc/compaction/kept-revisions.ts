@@ -1,4 +1,5 @@
 import { revisionCode } from '../revision-key.js';
+import { Sorter } from '../sorter.js';
 
 const INITIAL_LENGTH = 1024;
 
@@ -63,12 +64,21 @@ export class KeptRevisions {
   private readonly firstPuts: Float64Array<ArrayBuffer>;
   private readonly others: Float64Array<ArrayBuffer>;
   private nextFirstPut = 0;
-  private nextOther = 0;
+  /** The positions of the pairs in `others`. A sorted copy would take four times the memory. */
+  private readonly otherOrder: Sorter;
+  private othersTaken = 0;
+  private nextOther: number;
 
   /** Sorts the lists, which must not be used elsewhere afterwards. */
   constructor({ firstPuts, others }: RevisionLists) {
     this.firstPuts = firstPuts.sort();
-    this.others = sortedPairs(others);
+    this.others = others;
+    this.otherOrder = new Sorter({
+      isBefore: (at, other) =>
+        isBefore(others, at, others[other] as number, others[other + 1] as number),
+    });
+    for (let at = 0; at < others.length; at += 2) this.otherOrder.add(at);
+    this.nextOther = this.takeOther();
     this.isEmpty = firstPuts.length + others.length === 0;
   }
 
@@ -80,8 +90,13 @@ export class KeptRevisions {
       return firstPuts[this.nextFirstPut] === main;
     }
     const { others } = this;
-    while (isBefore(others, this.nextOther, main, code)) this.nextOther += 2;
+    while (isBefore(others, this.nextOther, main, code)) this.nextOther = this.takeOther();
     return others[this.nextOther] === main && others[this.nextOther + 1] === code;
+  }
+
+  /** The position of the next pair; after the last one, the end of the list. */
+  private takeOther(): number {
+    return this.othersTaken++ < this.otherOrder.count ? this.otherOrder.take() : this.others.length;
   }
 }
 
@@ -94,18 +109,4 @@ function isBefore(
   // Past the end of the array `here` is undefined at run time, and every comparison with it is false.
   const here = pairs[at] as number;
   return here < main || (here === main && (pairs[at + 1] as number) < code);
-}
-
-function sortedPairs(pairs: Float64Array<ArrayBuffer>): Float64Array<ArrayBuffer> {
-  const order = Uint32Array.from({ length: pairs.length / 2 }, (_, index) => index * 2);
-  order.sort((a, b) => {
-    const byMain = (pairs[a] as number) - (pairs[b] as number);
-    return byMain !== 0 ? byMain : (pairs[a + 1] as number) - (pairs[b + 1] as number);
-  });
-  const sorted = new Float64Array(pairs.length);
-  for (const [index, at] of order.entries()) {
-    sorted[index * 2] = pairs[at] as number;
-    sorted[index * 2 + 1] = pairs[at + 1] as number;
-  }
-  return sorted;
 }
