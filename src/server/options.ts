@@ -89,6 +89,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   readonly toleratedDeadBytes?: number;
   readonly listLimitBytes?: number;
   readonly logMemoryBytes?: number;
+  readonly maxUnappliedBytes?: number;
   readonly minWaitingToHold?: number;
   readonly smallStoreBytes?: number;
   /** Defragment at the start if that frees at least this many bytes; 0: never. */

@@ -114,7 +114,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     const applied = appliedPosition(backend);
     const node = createRaftNode(options, log, applied, dependencies);
     const ids = new RequestIds(memberId, clock.unixMs());
-    const driver = new RaftDriver({ tickMs }, { node, storage, wal, backend, clock, logger });
+    const driver = new RaftDriver(options, { node, storage, wal, backend, clock, logger });
     this.ids = ids;
     this.driver = driver;
     this.#snapshots = new MemberSnapshots(options, data, {

@@ -53,6 +53,7 @@ export function serverOptions(
     listLimitBytes: dice.pick([100, 2000, 2 ** 25]) ?? 100,
     checkpointDueBytes: dice.pick([1000, 5000, 2 ** 26]) ?? 1000,
     logMemoryBytes: dice.pick([1, 2000, 2 ** 22]) ?? 1,
+    maxUnappliedBytes: dice.pick([100, 5000, 2 ** 30]) ?? 100,
     smallStoreBytes: dice.pick([0, 0, 2 ** 22]) ?? 0,
     scrubIntervalMs: dice.pick([1000, 10_000]) ?? 1000,
     stateCheckIntervalMs: dice.pick([0, 3000]) ?? 0,
