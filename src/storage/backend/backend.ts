@@ -142,7 +142,7 @@ export class Backend {
     }
   }
 
-  /** 0.3.0 had no limit for the list. With such a one, the index and the caches may not fit into memory. */
+  /** An earlier build may have left a list of any length. With such a one, the index and the caches may not fit into memory. */
   async #shortenLongList(): Promise<void> {
     const { listBytes, listLimitBytes } = this.space;
     if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;
