@@ -10,7 +10,9 @@ import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot, testDataPath } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 import { COMMITS } from './project.js';
+import { readStoreState, UNFINISHED_STATES } from './store-state.js';
 
 /** What the commit that wrote the data has answered: see test/data/promises/make.mjs. */
 interface Recorded {
@@ -127,6 +129,24 @@ async function assertImported(t: TestContext, file: string, { answers }: Recorde
   assert.deepEqual(pairsOf(imported), pairsOf(answers['get / --prefix']));
 }
 
+/** The directory is whole as it is, in a salvage, and when a defragmentation has done the work that was left. */
+async function assertFinished(t: TestContext, dir: string, recorded: Recorded): Promise<void> {
+  await etcdutl('snapshot', 'salvage', `${dir}.db`, `--data-dir=${join(dir, 'member/backend')}`);
+  await etcdutl('snapshot', 'restore', `${dir}.db`, `--data-dir=${dir}-salvaged`);
+  await assertAnswers(await startMember(t, { dataDirectory: `${dir}-salvaged` }), recorded);
+  const member = await startMember(t, { dataDirectory: dir });
+  await assertAnswers(member, recorded);
+  assert.match(await etcdctl(member, recorded.login, 'defrag'), /^Finished defragmenting/);
+  await waitUntil(
+    () => `the end of the defragmentation:\n${member.output}`,
+    () => member.output.includes('finished defragment'),
+  );
+  await member.stop();
+  const { hasOldMetadata, hasFiller } = await readStoreState(t, dir);
+  assert.deepEqual({ hasOldMetadata, hasFiller }, { hasOldMetadata: false, hasFiller: false });
+  await assertWhole(t, dir, recorded);
+}
+
 async function etcdutl(...args: string[]): Promise<void> {
   const { exitCode, stderr } = await runCommand(join(repositoryRoot, 'bin', 'etcdutl'), args);
   assert.equal(exitCode, 0, stderr);
@@ -180,5 +200,13 @@ for (const commit of COMMITS) {
     if (commit === COMMITS[2]) return;
     await t.test('two members that have moved', (t) => assertMoved(t, at('moved'), recorded));
     await t.test('the export file', (t) => assertImported(t, at('export.jsonl'), recorded));
+    // The fourth has data format 2, which leaves no work for later.
+    if (commit === COMMITS[3]) return;
+    for (const [name, { title, state }] of Object.entries(UNFINISHED_STATES)) {
+      await t.test(title, async (t) => {
+        assert.deepEqual(await readStoreState(t, at(name)), state);
+        await assertFinished(t, at(name), JSON.parse(readFileSync(at(`${name}.json`), 'utf8')));
+      });
+    }
   });
 }

@@ -3,10 +3,11 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 
 const [checkout, output] = process.argv.slice(2).map((path) => resolve(path));
 const folder = mkdtempSync(join(tmpdir(), 'kvorum-promises-'));
@@ -38,22 +39,23 @@ async function until(condition) {
   }
 }
 
-function start() {
-  const flags = [
+const start = (writesBackup = hasBackup) => serve(flagsOfOne(writesBackup));
+
+function flagsOfOne(writesBackup) {
+  return [
     ...['--data-dir=running', '--snapshot-count=20', '--snapshot-catchup-entries=5'],
     ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
     ...['--listen-peer-urls=http://127.0.0.1:0', '--bcrypt-cost=4'],
-    ...(hasBackup ? [`--backup-url=file://${folder}/backup`, '--backup-encryption-key-file=backup.key'] : []),
+    ...(writesBackup ? [`--backup-url=file://${folder}/backup`, '--backup-encryption-key-file=backup.key'] : []),
   ];
-  return serve(flags);
 }
 
 async function serve(flags) {
   const member = launch('etcd', flags);
-  let log = '';
-  member.stderr.on('data', (text) => (log += text));
-  while (!log.includes('ready to serve client requests')) {
-    if (member.exitCode !== null) throw new Error(log);
+  member.log = '';
+  member.stderr.on('data', (text) => (member.log += text));
+  while (!member.log.includes('ready to serve client requests')) {
+    if (member.exitCode !== null) throw new Error(member.log);
     await setTimeout(20);
   }
   return member;
@@ -125,6 +127,71 @@ async function makeMoved() {
   await Promise.all(moved.map(kill));
 }
 
+function ask(questions) {
+  const answers = {};
+  for (const question of questions) {
+    // The header names the member, and the remaining time of a lease changes.
+    const { header, cluster_id, member_id, revision, raft_term, ttl, ...answer } = JSON.parse(ctl(`${question} -w json`));
+    answers[question] = answer;
+  }
+  return answers;
+}
+
+/** The next member starts on a copy of this directory. */
+function use(name) {
+  rmSync(join(folder, 'running'), { recursive: true });
+  cpSync(join(folder, name), join(folder, 'running'), { recursive: true });
+}
+
+/** Writes `<name>.json`, which is to that directory what `answers.json` is to the others. */
+function record(name, questions, compacted) {
+  const { revision } = JSON.parse(ctl('get /history -w json')).header;
+  const isLeft = (question) => Number(/--rev=(\d+)/.exec(question)?.[1] ?? compacted) >= compacted;
+  writeFileSync(join(folder, `${name}.json`), JSON.stringify({ login, compacted, revision, answers: ask(questions.filter(isLeft)) }));
+}
+
+/** A compaction that drops the values and the tombstones of deleted keys. */
+async function makeCompacted(name, command) {
+  use('stopped');
+  const member = await start(false);
+  ctl(`${command} ${last - 1}`);
+  // Without --physical, the answer comes before the deletions.
+  await until(() => member.log.includes('finished scheduled compaction'));
+  record(name, questions, last - 1);
+  await end(member, 'SIGTERM', name);
+}
+
+/** The first start on data of format 2, on a disk too full to end the migration. A new user and key make the old metadata stale. */
+async function makeMigrating() {
+  mkdirSync(join(folder, 'earlier'));
+  const archive = fileURLToPath(new URL('85cb015/data.tar.gz', import.meta.url));
+  execFileSync('tar', ['-xzf', archive, '-C', 'earlier', 'killed', 'answers.json'], { cwd: folder });
+  const { answers, compacted } = JSON.parse(readFileSync(join(folder, 'earlier/answers.json'), 'utf8'));
+  use('earlier/killed');
+  const backend = join(folder, 'running/member/backend');
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=12m,mode=700', 'promises', backend]);
+  cpSync(join(folder, 'earlier/killed/member/backend'), backend, { recursive: true });
+  const member = await start(false);
+  ctl('user add newcomer:hello');
+  ctl('put /migrated yes');
+  for (const name of ['migrating', 'separating']) record(name, Object.keys(answers), compacted);
+  await end(member, 'SIGTERM', 'migrating');
+  execFileSync('umount', [backend]);
+}
+
+/** The same member with room again, killed when its migration has written the filler of 8 MiB to a table. */
+async function makeSeparating() {
+  use('migrating');
+  const backend = join(folder, 'running/member/backend');
+  const isFiller = (name) => name.endsWith('.ldb') && statSync(join(backend, name), { throwIfNoEntry: false })?.size > 8 << 20;
+  const member = launch('etcd', flagsOfOne(false));
+  // The filler lasts for milliseconds, so this does not sleep.
+  for (const deadline = Date.now() + 60_000; !readdirSync(backend).some(isFiller); ) {
+    if (Date.now() > deadline) throw new Error('the filler was not seen');
+  }
+  await end(member, 'SIGKILL', 'separating');
+}
+
 function isBackedUp() {
   const key = `--backup-encryption-key-file=${folder}/backup.key`;
   try {
@@ -174,12 +241,7 @@ const questions = [
   ...['get / --prefix', 'lease list', `lease timetolive ${kept} --keys`],
   ...(hasUsers ? ['auth status', 'user list', 'user get reader', 'role list', 'role get readers'] : []),
 ];
-const answers = {};
-for (const question of questions) {
-  // The header names the member, and the remaining time of a lease changes.
-  const { header, cluster_id, member_id, revision, raft_term, ttl, ...answer } = JSON.parse(ctl(`${question} -w json`));
-  answers[question] = answer;
-}
+const answers = ask(questions);
 await end(member, 'SIGKILL', 'killed');
 member = await start();
 ctl(`snapshot save ${folder}/snapshot.db`);
@@ -188,11 +250,20 @@ while (hasBackup && !isBackedUp()) await setTimeout(500);
 await end(member, 'SIGTERM', 'stopped');
 if (hasWitness) await makePair();
 if (hasMoves) await makeMoved();
+/** From data format 3 on. */
+const isSplit = existsSync(join(folder, 'stopped/member/backend/metadata'));
+if (isSplit) {
+  await makeCompacted('listed', 'compaction');
+  await makeCompacted('purged', 'compaction --physical');
+  await makeMigrating();
+  await makeSeparating();
+}
 
 writeFileSync(join(folder, 'answers.json'), JSON.stringify({ login, compacted: 11, revision: last, answers }));
 const parts = ['answers.json', 'killed', 'stopped', 'snapshot.db', ...(hasBackup ? ['backup', 'backup.key'] : [])];
 if (hasWitness) parts.push('standby', 'pair');
 if (hasMoves) parts.push('moved', 'export.jsonl');
+if (isSplit) parts.push(...['listed', 'purged', 'migrating', 'separating'].flatMap((name) => [name, `${name}.json`]));
 execFileSync('find', ['.', '-name', 'LOG*', '-delete'], { cwd: folder });
 // The log is preallocated: zeros, which a sparse archive leaves out.
 execFileSync('find', ['.', '-size', '+1M', '-exec', 'fallocate', '--dig-holes', '{}', ';'], { cwd: folder });
