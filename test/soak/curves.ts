@@ -45,9 +45,10 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string | number>> = {
 /**
  * These have no documented bound below the container's. So no later value may exceed the highest of the first
  * third by more than its noise: a garbage collection that is still due, or a start without a recent checkpoint.
+ * The memory at rest is not among them, because it depends on which shapes have run since the last start.
  */
 const LEVEL: Readonly<Record<string, { of(row: Row): number | undefined; noise: number }>> = {
-  'the memory in MiB': { of: (row) => row.memoryBytes / MIB, noise: 48 },
+  'the peak memory in MiB': { of: (row) => row.peaks.memoryBytes / MIB, noise: 48 },
   'the memory of a start in MiB': {
     of: ({ start }) => start && start.memoryBytes / MIB,
     noise: 32,

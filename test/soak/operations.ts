@@ -24,7 +24,8 @@ const PUT_SHARE = 0.8;
 const CPU_MS_PER_SECOND = 900;
 const PHYSICAL_PERCENT = 25;
 const LARGE_DELETION_KEYS = 10_000;
-const TOMBSTONE_LOG_BYTES = 42;
+/** LevelDB writes a tombstone to its log, and then to a table. */
+const MAX_TOMBSTONE_WRITE_BYTES = 80;
 
 export interface OperationsDependencies {
   readonly machine: Machine;
@@ -42,8 +43,7 @@ export class Operations {
   readonly #dice: Dice;
   readonly #writes = new Pacer(WRITE_BYTES_PER_SECOND, 200);
   readonly #cpu = new Pacer(CPU_MS_PER_SECOND, 2000);
-  /** Up to twice as much, as far as the tombstones also reach a table. */
-  #tombstoneWriteBytes = TOMBSTONE_LOG_BYTES;
+  #tombstoneWriteBytes = MAX_TOMBSTONE_WRITE_BYTES;
   #lastLeaseId = 0n;
 
   constructor(liveBytes: number, { machine, supervisor, model, dice }: OperationsDependencies) {
@@ -114,7 +114,10 @@ export class Operations {
       const expectedBytes = this.#tombstoneWriteBytes * entries.length;
       const writtenBytes = await this.#supervisor.aimAtWrites(80, expectedBytes, remove);
       if (writtenBytes === undefined) return;
-      this.#tombstoneWriteBytes = Math.min(writtenBytes / entries.length, 2 * TOMBSTONE_LOG_BYTES);
+      this.#tombstoneWriteBytes = Math.min(
+        writtenBytes / entries.length,
+        MAX_TOMBSTONE_WRITE_BYTES,
+      );
     });
   }
 

@@ -127,14 +127,13 @@ export class Shapes {
     await this.#operations.compact();
   }
 
-  /** Small keys, mostly as many as the quotas allow, and one request that deletes them all. */
+  /** Small keys, the first time and mostly as many as the quotas allow, and one request that deletes them all. */
   async massDeletion(): Promise<void> {
     const prefix = '/k/';
     await this.#operations.makeRoom();
     const most = this.#roomFor({ key: `${prefix}0000`, sizeBytes: 1 });
-    const length = this.#dice.chance(70)
-      ? most - TXN_PUTS
-      : Math.floor(most / this.#dice.between(2, 10));
+    const isFull = this.#dice.chance(70) || this.counts.get('massDeletion') === 1;
+    const length = isFull ? most - TXN_PUTS : Math.floor(most / this.#dice.between(2, 10));
     await this.#putAll(
       Array.from({ length }, (_, at) => ({ key: keyOf(prefix, at), sizeBytes: 1 })),
     );

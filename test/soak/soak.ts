@@ -90,7 +90,7 @@ export class Soak {
   }
 
   async #run(): Promise<void> {
-    const { minutes } = this.#options;
+    const { minutes, only } = this.#options;
     const { volume } = this.#machine;
     await this.#begin();
     const periods = Math.max(MIN_ROWS, Math.min(MAX_ROWS, Math.floor(minutes)));
@@ -102,9 +102,11 @@ export class Soak {
       const isLong = period >= longRun.first && period <= longRun.last;
       const tablesBefore = volume.tablesMade;
       this.#supervisor.setKilling(!isLong);
+      // The first row sets the level, so it must know the shape that takes the most memory.
+      if (period === 0 && only === undefined) await this.#runShape('massDeletion');
       do {
         if (isLong) await this.#runShape('ageing');
-        await this.#runShape(this.#options.only ?? this.#shapes.draw());
+        await this.#runShape(only ?? this.#shapes.draw());
       } while (this.#minute < firstMinute + (minutes * (period + 1)) / periods);
       const row = await this.#measure(!isLong || period === longRun.last);
       if (isLong) this.#longRunTables += row.tablesMade - tablesBefore;
