@@ -21,9 +21,8 @@ const BOOKKEEPING_BYTES = 32 * MIB;
 /** The part of that for the manifests and `LOG` files of both LevelDBs. */
 export const MANIFESTS_AND_LOGS_BYTES = 8 * MIB;
 const WAL_SEGMENT_BYTES = 64e6;
-/** As in etcd, segments beyond `--max-wals` stay until the next purge. */
-const WAL_PURGE_SECONDS = 30;
-const WAL_BYTES = MAX_WALS * WAL_SEGMENT_BYTES + WAL_PURGE_SECONDS * WRITE_BYTES_PER_SECOND;
+/** A new segment begins before the oldest one is deleted. */
+const WAL_BYTES = (MAX_WALS + 1) * WAL_SEGMENT_BYTES;
 
 /** What everything but the WAL may take at any moment, if the data in use never exceeds `liveBytes`. */
 export const peakStoreBytes = (liveBytes: number): number =>
