@@ -1,5 +1,5 @@
 /** What happens to a member's store behind its back. */
-import { METADATA_DIRECTORY } from '../../src/base/layout.js';
+import { METADATA_DIRECTORY, PURGE_MARK } from '../../src/base/layout.js';
 import {
   BUCKET_PREFIXES,
   DELETED_PREFIX,
@@ -71,6 +71,7 @@ export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   records.apply(joined(records, metadata));
   records.sync();
   disk.lose(`${backendPath}/${METADATA_DIRECTORY}`);
+  disk.lose(`${backendPath}/${PURGE_MARK}`);
   if (dice.chance(40)) return;
   const { values } = records.view();
   const bare = (value: Buffer): Buffer =>
@@ -97,7 +98,7 @@ function joined(records: StoredRecords, metadata: StoredRecords): Change[] {
   const isKept = (key: string): boolean =>
     isRevision(key) && key <= lastKey && !deleted.has(Buffer.from(key.slice(1), 'latin1'));
   const isOfFormat3 = (key: string): boolean =>
-    isChunk(key) || key === local('last') || key === local('deleted');
+    isChunk(key) || ['last', 'deleted', 'newest', 'purges'].map(local).includes(key);
   return [
     ...records.view().keys.flatMap((key): Change[] => (isKept(key) ? [] : [[key, undefined]])),
     ...[...values].filter(([key]) => !isOfFormat3(key)),
