@@ -68,6 +68,8 @@ export interface Disk {
   writtenUnixMs(path: string): Promise<number | undefined>;
   /** The space available to this process on the file system of `path`; infinite if that reports no size. */
   freeBytes(path: string): Promise<number>;
+  /** The free space beyond that, which is reserved for root. */
+  reservedBytes?(path: string): Promise<number>;
   /** The names of the entries in ascending order. */
   readDirectory(path: string): Promise<string[]>;
   /** Creates the directory with mode 0700; no error if it exists. `makeDirectory` creates a durable one. */
@@ -270,6 +272,10 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
   },
   async freeBytes(path) {
     return freeBytesOf(await statfs(path));
+  },
+  async reservedBytes(path) {
+    const { bfree, bavail, bsize } = await statfs(path);
+    return (bfree - bavail) * bsize;
   },
   async readDirectory(path) {
     return (await readdir(path)).sort();

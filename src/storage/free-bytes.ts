@@ -5,22 +5,32 @@ import { writeBlocks } from './write-blocks.js';
 const PROBE = 'free-space.probe';
 /** More than a file system keeps in an inode. */
 const PROBE_BYTES = 64 << 10;
+/** Of its reserve, ext4 keeps this much even from root. */
+const UNUSABLE_BYTES = 16 << 20;
 
 /**
- * The free space in a directory; infinite if it is unknown. Some file systems, such as ramfs and many of FUSE,
- * always report 0. A write shows whether that is true.
+ * The free space in a directory; infinite if it is unknown. A report of 0 need not be true: some file systems of FUSE
+ * never report more, and ext4 has a reserve for root. A write shows whether it is.
  */
 export async function freeBytesIn(disk: Disk, directory: string): Promise<number> {
   // If the directory is gone or the disk is broken, the caller's next step reports that.
-  const reportedBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
-  if (reportedBytes > 0) return reportedBytes;
-  const path = join(directory, PROBE);
+  const ask = (): Promise<number> =>
+    disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+  const reportedBytes = await ask();
+  if (reportedBytes > 0 || !(await canWrite(disk, join(directory, PROBE)))) return reportedBytes;
+  const reservedBytes = (await disk.reservedBytes?.(directory).catch(() => 0)) ?? 0;
+  if (reservedBytes > 0) return Math.max(0, reservedBytes - UNUSABLE_BYTES);
+  // Somebody may have made room since the first report.
+  return (await ask()) || Number.POSITIVE_INFINITY;
+}
+
+async function canWrite(disk: Disk, path: string): Promise<boolean> {
   try {
     const file = await disk.open(path, 'create');
     await writeBlocks(file, [Buffer.alloc(PROBE_BYTES, 1)]).finally(() => file.close());
-    return Number.POSITIVE_INFINITY;
+    return true;
   } catch {
-    return 0;
+    return false;
   } finally {
     await disk.removeTree(path).catch(() => {});
   }

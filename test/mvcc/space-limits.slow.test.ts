@@ -67,7 +67,9 @@ test('tiny dead records are purged when their list is over its limit, and no lar
 });
 
 test('on a tight volume, dead records are freed long before they take three tenths', async (context) => {
-  const { volume, backend, directory, write, compact } = await createSubject(context);
+  // The deletions still wait in memory when the compaction ends.
+  const options = { batchIntervalMs: 3_600_000 };
+  const { volume, backend, directory, write, compact } = await createSubject(context, options);
   await write(upTo(300));
   await write(upTo(300).filter((key) => key % 8 === 0));
   volume.freeBytes = 64 << 20;
@@ -87,6 +89,14 @@ test('they are also freed when the volume fills without a compaction', async (co
   const regions = context.mock.method(backend.space, 'regions');
   while (regions.mock.callCount() === 0) await write([0], '1');
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
+});
+
+test('a volume that is nearly full recovers through the regions that are mostly dead', async (context) => {
+  const { volume, backend, directory, write, compact } = await createSubject(context);
+  await write(upTo(300).map((at) => at % 10));
+  volume.freeBytes = 12 << 20;
+  await compact();
+  await until(() => usedBytesOf(directory) < backend.liveBytes + (2 << 20));
 });
 
 test('a region without room holds up no other, and is tried again', async (context) => {
@@ -118,9 +128,11 @@ test('on a tight volume, tables that a snapshot keeps are rewritten only after i
 
 test('a file system that always reports no free bytes is purged, and a full one is left alone', async (context) => {
   let isFull = false;
+  let reservedBytes = 0;
   const disk: Disk = {
     ...nodeDisk,
     freeBytes: async () => 0,
+    reservedBytes: async () => reservedBytes,
     open: (path, mode, options) =>
       isFull && mode === 'create'
         ? Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' }))
@@ -130,6 +142,11 @@ test('a file system that always reports no free bytes is purged, and a full one 
   await write(upTo(100).map((at) => at % 10));
   await compact();
   await until(() => store.upkeepCounts.reclaimedBytes > 7e6);
+  await backend.defragment();
+  // As on a full ext4, where root can still write.
+  reservedBytes = 17 << 20;
+  await assert.rejects(backend.defragment(), NoRoomError);
+  reservedBytes = 80 << 20;
   await backend.defragment();
   isFull = true;
   await assert.rejects(backend.defragment(), NoRoomError);

@@ -381,6 +381,11 @@ export class Backend {
     return this.#flushAnd((database) => database.commit());
   }
 
+  /** Like {@link flush}, but without a commit. */
+  whenWritten(): Promise<void> {
+    return this.#flushAnd(async () => {});
+  }
+
   /**
    * Like {@link flush}, but durable: the data also survives a crash of the machine. Called before the
    * write-ahead log is truncated.

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
+import { freeBytesIn } from '../free-bytes.js';
 import { writeBlocks } from '../write-blocks.js';
 import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
@@ -113,10 +114,7 @@ export class CheckpointFile {
     for await (const block of blocks) {
       if (block.length > allowedBytes) {
         allowedBytes = block.length + ROOM_CHECK_BYTES;
-        // Not every file system reports its free space.
-        const freeBytes = await this.#disk
-          .freeBytes(this.#directory)
-          .catch(() => Number.POSITIVE_INFINITY);
+        const freeBytes = await freeBytesIn(this.#disk, this.#directory);
         // The writer may still hold the blocks since the last check.
         if (freeBytes < RESERVED_DISK_BYTES + allowedBytes + ROOM_CHECK_BYTES) {
           throw new Error(`${this.#directory} has too little free space: ${freeBytes} bytes`);

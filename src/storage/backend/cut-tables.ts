@@ -58,20 +58,22 @@ interface Cut {
 export const needsCuts = (manifest: Manifest): boolean => planOf(manifest).cuts.length > 0;
 
 /**
- * Writes the pieces in `scratch` first. Resolves to false if it has left out a table for lack of free space.
+ * Writes the pieces in `scratch` first. If it has left out tables for lack of free space, it resolves to
+ * the space that they need, and otherwise to 0.
  * @throws BackendCorruptError
  */
-export async function cutTables(manifest: ManifestReader, scratch: string): Promise<boolean> {
-  let isComplete = true;
-  for (let round = 0; round < MAX_ROUNDS && isComplete; round++) {
+export async function cutTables(manifest: ManifestReader, scratch: string): Promise<number> {
+  let lackedBytes = 0;
+  for (let round = 0; round < MAX_ROUNDS && lackedBytes === 0; round++) {
     const { borders, cuts } = planOf((await manifest.read()) as Manifest);
     for (const cut of cuts) {
       const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
-      if (freeBytes < sizeOfAll(cut.tables) + SPARE_BYTES) isComplete = false;
+      const neededBytes = sizeOfAll(cut.tables) + SPARE_BYTES;
+      if (freeBytes < neededBytes) lackedBytes = Math.max(lackedBytes, neededBytes);
       else await replaceByPieces(manifest, scratch, cut, new Pieces(borders, true));
     }
   }
-  return isComplete;
+  return lackedBytes;
 }
 
 /**

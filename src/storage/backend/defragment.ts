@@ -16,6 +16,9 @@ import { groupsOf, sizeOfAll, type TableGroup } from './table-groups.js';
 const KEY_BUCKET = prefixedRange('key');
 /** LevelDB ends a table when it overlaps ten of the next level, and a merge takes up to 25 in all. */
 const METADATA_MERGE_BYTES = 24 * METADATA_TABLE_BYTES;
+/** A deletion is in LevelDB's log, in a table, and in the merge of that table. */
+const DELETION_COPIES = 3;
+const RECORD_OVERHEAD_BYTES = 16;
 
 /** The disk is too full for a rewrite. Nothing has changed. */
 export class NoRoomError extends BackendError {
@@ -69,8 +72,29 @@ export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]>
 
 /** @throws NoRoomError */
 export async function rewriteRegion(database: SplitDatabase, range: StoreRange): Promise<void> {
-  await assertRoom(database.revisions, range);
-  await database.rewrite(database.revisions, range);
+  const { revisions } = database;
+  await assertRoom(revisions, range).catch(async (error: unknown) => {
+    // A disk that is this full can only recover through regions that are mostly dead.
+    if (!(error instanceof NoRoomError)) throw error;
+    if (!(await revisions.hasRoom(await leastRoomBytes(database, range)))) throw error;
+  });
+  await database.rewrite(revisions, range);
+}
+
+/** Reads the tables that a rewrite merges, to count what it writes: the living records, the deletions, and a memtable. */
+async function leastRoomBytes(database: SplitDatabase, range: StoreRange): Promise<number> {
+  const tables = await database.revisions.tables();
+  const groups = groupsOf(tables).filter((group) => reachesInto(group, range));
+  // Between the levels of a group, LevelDB can write records that it drops only later.
+  if (groups.some((group) => group.tables.length > 1)) return Number.POSITIVE_INFINITY;
+  const isWithin = ({ firstKey, lastKey }: TableGroup): boolean =>
+    firstKey.compare(range.gte) >= 0 && lastKey.compare(range.lt) < 0;
+  if (!groups.every(isWithin)) return Number.POSITIVE_INFINITY;
+  let sizeBytes = MAX_TABLE_BYTES + DELETION_COPIES * database.purgeableBytes(range);
+  await database.visitAll(range, (key, _source, start, end) => {
+    sizeBytes += key.length + end - start + RECORD_OVERHEAD_BYTES;
+  });
+  return sizeBytes;
 }
 
 /** @throws NoRoomError */

@@ -36,6 +36,8 @@ const AMPLE_FREE_BYTES = 256 << 20;
 const LONG_MANIFEST_BYTES = 2 << 20;
 /** More than the manifest needs for a table of revisions. */
 const MANIFEST_BYTES_PER_TABLE = 128;
+/** What the manual asks for. It is too little if format 2 was killed with many tables in level 0. */
+const USUAL_ROOM_MIB = 64;
 /** The directory in which new files are prepared. */
 const SCRATCH = 'rewriting';
 
@@ -140,9 +142,11 @@ async function tidy(
       'cutting wide tables of the store, so that freeing space needs little room',
       fields,
     );
-    if (await cutTables(manifest, scratch)) return true;
+    const neededBytes = await cutTables(manifest, scratch);
+    if (neededBytes === 0) return true;
+    const needed = `${Math.max(USUAL_ROOM_MIB, Math.ceil(neededBytes / 2 ** 20))} MiB`;
     logger.warn(
-      'not enough free disk space to cut the wide tables of the store: make 64 MiB free, and restart the member',
+      `not enough free disk space to cut the wide tables of the store: make ${needed} free, and restart the member`,
       fields,
     );
     return false;

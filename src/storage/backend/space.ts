@@ -25,6 +25,7 @@ export interface SpaceRegion extends Region {
 interface SpaceOwner {
   readonly liveBytes: number;
   readonly openViewCount: number;
+  whenWritten(): Promise<void>;
   flush(): Promise<void>;
   checkTables(range: StoreRange): AsyncIterable<unknown>;
 }
@@ -60,6 +61,8 @@ export class KeyBucketSpace {
 
   /** Without those that a start has counted as deleted as a whole: the WAL brings them back. */
   async regions(): Promise<SpaceRegion[]> {
+    // The last deletions of a compaction are not in the list before.
+    await this.#backend.whenWritten();
     const database = this.#database();
     const regions: SpaceRegion[] = [];
     for (const region of await regionsOf(database)) {

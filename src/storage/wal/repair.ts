@@ -4,6 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { promised } from '../disk.js';
+import { freeBytesIn } from '../free-bytes.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';
@@ -58,7 +59,7 @@ async function keepCopy(
     for (const name of await disk.readDirectory(directory)) {
       if (name.endsWith(`.wal${COPY_SUFFIX}`)) await disk.remove(join(directory, name));
     }
-    const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+    const freeBytes = await freeBytesIn(disk, directory);
     if (freeBytes < RESERVED_DISK_BYTES + (await disk.fileSizeBytes(path))) {
       throw new Error(`too little free space: ${freeBytes} bytes`);
     }
