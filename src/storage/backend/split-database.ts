@@ -34,6 +34,7 @@ export interface SplitDependencies {
 
 /** So many deletions fit into one memtable. Writes wait for about a tenth of a second. */
 const PURGE_RECORDS = 50_000;
+const PURGE_RECORDS_PER_MS = 500;
 const RECORDS_PER_TURN = 1000;
 
 /** What a batch changes. */
@@ -291,6 +292,7 @@ export class SplitDatabase implements KeyValueStore {
       let deleted = this.#deleted;
       let purged: KeyChange[] = [];
       let count = 0;
+      let turnEnd = 0;
       for (const key of this.#deletedIn(range)) {
         batch.del(Buffer.concat([KEY_BUCKET.gte, key]));
         purged.push([key.toString('latin1'), false]);
@@ -298,7 +300,11 @@ export class SplitDatabase implements KeyValueStore {
         if (purged.length < RECORDS_PER_TURN) continue;
         deleted = deleted.changed(purged);
         purged = [];
+        if (count < turnEnd) continue;
+        // Writes wait for the purge, so it takes as much of each turn as the other work has.
+        const startMs = this.#clock.nowMs();
         await nextTurn(this.#clock);
+        turnEnd = count + (this.#clock.nowMs() - startMs) * PURGE_RECORDS_PER_MS;
       }
       this.#hasUnsyncedRevisions = true;
       await batch.write();

@@ -233,6 +233,22 @@ test('a start shortens a list of deleted keys that is far over its limit', async
   assert.equal(await storedRevisions(path), 1);
 });
 
+test('a purge beside long turns of other work keeps the writes waiting for few of them', async (context) => {
+  const path = await listedStore(context, 40_000);
+  let turns = 0;
+  const clock = {
+    ...systemClock,
+    nowMs: () => 100 * turns,
+    setImmediate: (run: () => void) => systemClock.setImmediate(() => [turns++, run()]),
+  };
+  const backend = await Backend.open({ path }, { ...dependencies, clock });
+  context.after(() => backend.close());
+  turns = 0;
+  await backend.space.shortenList(0);
+  assert.equal(backend.space.listBytes, 0);
+  assert.equal(turns, 1);
+});
+
 test('the metadata gives back the space of a long list that is gone', async (context) => {
   const path = await listedStore(context, 20_000, 1000);
   const backend = await open(path);
