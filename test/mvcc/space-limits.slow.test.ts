@@ -126,6 +126,27 @@ test('on a tight volume, tables that a snapshot keeps are rewritten only after i
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
 });
 
+test('a defragmentation goes on beside a reader while there is room, and otherwise waits for it', async (context) => {
+  const { volume, backend, write } = await createSubject(context);
+  await write(upTo(100));
+  const frozen = await backend.freeze();
+  volume.freeBytes = 200 << 20;
+  await backend.defragment();
+  volume.freeBytes = 64 << 20;
+  let pauses = 0;
+  const clock = {
+    ...systemClock,
+    nowMs: () => 1000 * pauses,
+    setTimeout: (run: () => void) => systemClock.setTimeout(() => [pauses++, run()], 0),
+  };
+  await assert.rejects(backend.space.defragment(clock), /while a snapshot or backup is being read/);
+  assert.equal(pauses, 120);
+  const defragmenting = backend.space.defragment({ ...clock, nowMs: () => 0 });
+  await until(() => pauses > 120);
+  await frozen.close();
+  await defragmenting;
+});
+
 test('a file system that always reports no free bytes is purged, and a full one is left alone', async (context) => {
   let isFull = false;
   let reservedBytes = 0;

@@ -74,7 +74,8 @@ export class Machine {
   async start({ bin, flags }: StartOptions): Promise<void> {
     await this.#member?.waitForExit();
     assert.ok(!this.#isRemoved, 'the machine is removed');
-    if (this.#member !== undefined) this.assertQuietLog();
+    // What an earlier version logs is not under test.
+    if (this.#member?.program.label === bin) this.assertQuietLog();
     writeFileSync(this.logPath, '');
     const program = { command: join(bin, 'etcd'), leadingArguments: [], label: bin };
     const member = new Member({

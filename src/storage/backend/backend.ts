@@ -19,7 +19,6 @@ import { noteWithItsTable } from './damage-note.js';
 import {
   BackendClosedError,
   BackendCorruptError,
-  BackendError,
   BackendFailedError,
   BackendReplacedError,
 } from './errors.js';
@@ -505,15 +504,10 @@ export class Backend {
     await this.flush();
     this.#store.reopenIfDue();
     const database = this.#store.database;
-    if (this.#store.views.openCount > 0 && !(await database.hasRoomToRewrite())) {
-      throw new BackendError(
-        'backend: not enough free disk space to defragment while a snapshot or backup is being read',
-      );
-    }
     try {
       // A merge would hide the damage of records that have no checksum of their own yet.
       for await (const _ of this.checkTables());
-      await this.space.defragment();
+      await this.space.defragment(this.#clock);
     } catch (error) {
       if (this.#replacing !== undefined || database !== this.#store.database)
         throw new BackendReplacedError('backend: the store was replaced by a snapshot');

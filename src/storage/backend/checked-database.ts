@@ -43,8 +43,6 @@ const MAX_REVISION_KEY_BYTES = 19;
 
 /** Larger values get a buffer of their own. */
 const SCRATCH_BYTES = 256 << 10;
-/** LevelDB merges up to 25 tables of 8 MiB each at once. */
-const REWRITE_ROOM_BYTES = 256 << 20;
 /** Matches LevelDB's errors for damaged files, but not those for a lack of handles or space. */
 const DAMAGE_TEXT =
   /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
@@ -348,11 +346,6 @@ export class CheckedDatabase implements KeyValueStore {
 
   writeTables(): Promise<void> {
     return this.#examining(this.inner.writeTables());
-  }
-
-  /** Whether the store can be rewritten even if all old tables must be kept for a while. */
-  async hasRoomToRewrite(): Promise<boolean> {
-    return this.inner.revisions.hasRoom(REWRITE_ROOM_BYTES + (await this.inner.sizeBytes()));
   }
 
   close(): Promise<void> {

@@ -1,4 +1,5 @@
 /** The disk space of the key bucket, and the list of its deleted records, by regions that can be rewritten one by one. */
+import { type Clock, sleep } from '../../base/clock.js';
 import { DELETED_PREFIX } from './buckets.js';
 import {
   assertFree,
@@ -8,6 +9,7 @@ import {
   rewriteMetadata,
   rewriteRegion,
 } from './defragment.js';
+import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
 import { removeOldMetadata } from './old-metadata.js';
 import type { SplitDatabase } from './split-database.js';
@@ -15,6 +17,11 @@ import type { SplitDatabase } from './split-database.js';
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
 const TOLERATED_LIST_TABLE_BYTES = 8 << 20;
+/** A reader keeps the old tables. Beside one, a defragmentation leaves this much free, or waits. */
+const READER_RESERVE_BYTES = 128 << 20;
+/** Enough for the sweep of a few million records. */
+const READER_PATIENCE_MS = 120_000;
+const READER_CHECK_MS = 100;
 
 export interface SpaceRegion extends Region {
   readonly diskBytes: number;
@@ -89,9 +96,9 @@ export class KeyBucketSpace {
 
   /**
    * Rewrites all tables without deleted data. A region that has no room comes last, because the others may make some.
-   * @throws NoRoomError
+   * @throws NoRoomError, or BackendError if a reader does not end
    */
-  async defragment(): Promise<void> {
+  async defragment(clock: Clock): Promise<void> {
     const database = this.#database();
     await assertFree(database.revisions, 0);
     await database.writeTables();
@@ -101,8 +108,22 @@ export class KeyBucketSpace {
       () => rewriteMetadata(database),
     ];
     const later: typeof steps = [];
-    for (const step of steps) if (!(await hadRoom(step()))) later.push(step);
-    for (const step of later) await step();
+    const take = (step: () => Promise<void>): Promise<void> =>
+      this.#waitForReaders(clock, database).then(step);
+    for (const step of steps) if (!(await hadRoom(take(step)))) later.push(step);
+    for (const step of later) await take(step);
+  }
+
+  async #waitForReaders(clock: Clock, database: SplitDatabase): Promise<void> {
+    const endMs = clock.nowMs() + READER_PATIENCE_MS;
+    while (this.isBeingRead && !(await database.revisions.hasRoom(READER_RESERVE_BYTES))) {
+      if (clock.nowMs() >= endMs) {
+        throw new BackendError(
+          'backend: not enough free disk space to defragment while a snapshot or backup is being read',
+        );
+      }
+      await sleep(clock, READER_CHECK_MS);
+    }
   }
 
   /** Rewrites regions, the most worthwhile first, until the list has at most this size or no region has room. */
