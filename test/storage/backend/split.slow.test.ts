@@ -251,6 +251,11 @@ test('a purge beside long turns of other work keeps the writes waiting for few o
 
 test('the metadata gives back the space of a long list that is gone', async (context) => {
   const path = await listedStore(context, 20_000, 1000);
+  // In its lowest level, the list is out of the reach of LevelDB's own merges.
+  const metadata = await openLevel({ path: join(path, 'metadata'), cacheSizeBytes: 0 });
+  await metadata
+    .compactRange(Buffer.from([0]), Buffer.from([0xff]))
+    .finally(() => metadata.close());
   const backend = await open(path);
   context.after(() => backend.close());
   await backend.space.shortenList(0);
