@@ -242,7 +242,9 @@ for (const [source, options] of Object.entries(SINGLES)) {
     await startWithPowerFailures(cluster, cluster.a);
     assert.ok(cluster.plans.includes(`a: repair-from-${source}`));
     assert.deepEqual(await cluster.keysAt(cluster.a), keys);
-    assert.ok(cluster.a.disk.databaseOf('/data/member/backend.damaged')?.hasLostFile);
+    // The dice choose the LevelDB that is damaged.
+    const setAside = ['', '/metadata'].map((part) => `/data/member/backend.damaged${part}`);
+    assert.ok(setAside.some((path) => cluster.a.disk.databaseOf(path)?.hasLostFile));
   });
 }
 
