@@ -1,3 +1,4 @@
+import { sleep } from '../../base/clock.js';
 import { asError, GrpcCode } from '../../base/errors.js';
 import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
@@ -5,6 +6,15 @@ import { type Cluster, isRefusal } from './cluster.js';
 import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
 import { inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
+
+/**
+ * Kubernetes' garbage collector has a watch for each resource, so it may see a Pod before the ReplicaSet that was
+ * written just earlier. It then checks that ReplicaSet, remembers its Deployment as deleted, and deletes it again.
+ * The store cannot tell what the collector has seen, so a stage waits far longer than watches usually lag.
+ */
+const STAGE_PAUSE_MS = 1000;
+/** Real chains of owners need about half as many. */
+const MAX_PAUSES = 16;
 
 /** `done`: the key is as wanted. The others say why it was left alone. */
 export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
@@ -25,12 +35,15 @@ export async function applyPlan(
     ended: new Tally(),
     tooLarge: new Tally(),
   };
+  const { cluster } = plan.present;
   let done = 0;
-  for await (const stage of plan.stages()) {
-    for await (const batch of inBatches(stage)) {
+  let pauses = 0;
+  for await (const { writes, canWait } of plan.stages()) {
+    if (canWait && done > 0 && pauses++ < MAX_PAUSES) await sleep(cluster.clock, STAGE_PAUSE_MS);
+    for await (const batch of inBatches(writes)) {
       const results = await Promise.allSettled(
         batch.map(async (change) => {
-          keys[await write(plan.present.cluster, change, plan.options.endedLeases)].add(change.key);
+          keys[await write(cluster, change, plan.options.endedLeases)].add(change.key);
         }),
       );
       for (const [at, result] of results.entries()) {

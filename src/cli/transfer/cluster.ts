@@ -26,8 +26,8 @@ const mayPass = (error: unknown): boolean =>
 /** A running kvorum or etcd. Long work outlasts its elections and its limits of rate. */
 export class Cluster {
   readonly connection: Pick<Connection, 'unary' | 'serverStream'>;
+  readonly clock: Clock;
   readonly #timeoutMs: number;
-  readonly #clock: Clock;
   /** A cluster that has never answered is not waited for. */
   #hasAnswered = false;
   #answeredMs = 0;
@@ -35,7 +35,7 @@ export class Cluster {
   constructor(connection: Cluster['connection'], timeoutMs: number, clock: Clock) {
     this.connection = connection;
     this.#timeoutMs = timeoutMs;
-    this.#clock = clock;
+    this.clock = clock;
   }
 
   /** The request must do no harm when it is carried out twice. @throws CallError */
@@ -43,17 +43,17 @@ export class Cluster {
     method: Method<Request, Response>,
     request: Init<Request>,
   ): Promise<Response> {
-    const startMs = this.#clock.nowMs();
+    const startMs = this.clock.nowMs();
     for (;;) {
       try {
         const response = await this.connection.unary(method, request, this.#timeoutMs);
         this.#hasAnswered = true;
-        this.#answeredMs = this.#clock.nowMs();
+        this.#answeredMs = this.clock.nowMs();
         return response;
       } catch (error) {
-        const silentMs = this.#clock.nowMs() - Math.max(startMs, this.#answeredMs);
+        const silentMs = this.clock.nowMs() - Math.max(startMs, this.#answeredMs);
         if (!this.#hasAnswered || !mayPass(error) || silentMs > PATIENCE_MS) throw error;
-        await sleep(this.#clock, RETRY_PAUSE_MS);
+        await sleep(this.clock, RETRY_PAUSE_MS);
       }
     }
   }

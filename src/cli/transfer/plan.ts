@@ -8,7 +8,7 @@ import { SideEffects } from './side-effects.js';
 import type { Spool } from './spool.js';
 import { EMPTY, type Entry, inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
-import { NO_OBJECT, type Place, WriteOrder } from './write-order.js';
+import { canWait, NO_OBJECT, type Place, WriteOrder } from './write-order.js';
 
 /** The first three write. */
 const ACTIONS = ['create', 'replace', 'delete', 'same', 'changed', 'ended', 'newer'] as const;
@@ -23,6 +23,11 @@ export interface Change extends Entry {
   /** The `modRevision` that the key must still have; 0: it must not exist. */
   readonly guard: number;
   readonly place: Place;
+}
+
+export interface Stage {
+  readonly writes: AsyncIterable<Change>;
+  readonly canWait: boolean;
 }
 
 type Decision = Omit<Change, 'place'>;
@@ -114,8 +119,9 @@ export class Plan {
   }
 
   /** The writes in stages. A stage may begin when the one before it is complete. */
-  async *stages(): AsyncGenerator<AsyncIterable<Change>> {
-    for (const stage of await this.order.stages(() => this.#places())) yield this.#writesOf(stage);
+  async *stages(): AsyncGenerator<Stage> {
+    for (const stage of await this.order.stages(() => this.#places()))
+      yield { writes: this.#writesOf(stage), canWait: canWait(stage) };
   }
 
   async *#places(): AsyncGenerator<Place> {

@@ -5,6 +5,8 @@ import { isNamespace, type ObjectWrite, readable } from './objects.js';
 const MAX_DEPTH = 32;
 /** About 100 MB. Far more than a cluster has ReplicaSets, Jobs and other owners. */
 const MAX_OWNERS = 500_000;
+/** Ten times what Kubernetes is made for. Further ones count as namespaces that exist. */
+const MAX_NEW_NAMESPACES = 100_000;
 
 /** Writes of a lower stage come first. The numbers in between are for objects with owners. */
 const STAGE = {
@@ -15,7 +17,9 @@ const STAGE = {
   opaqueOwning: 4 + MAX_DEPTH,
   opaqueOwned: 5 + MAX_DEPTH,
   objectDeletion: 6 + 2 * MAX_DEPTH,
-  newNamespace: 7 + 2 * MAX_DEPTH,
+  /** Is added to the stage of an object whose namespace has yet to be written. */
+  inNewNamespace: 7 + 2 * MAX_DEPTH,
+  newNamespace: 14 + 4 * MAX_DEPTH,
 } as const;
 
 /** Encrypted objects hide their owners. These resources usually have one; their keys end in `namespace/name`. */
@@ -41,9 +45,15 @@ export interface Place {
   /** Only objects have these. */
   readonly id?: string;
   readonly owners?: readonly Owner[];
+  /** What precedes the name in its key. For an object without a namespace, that is its resource. */
+  readonly namespace?: string;
 }
 
 export const NO_OBJECT: Place = { stage: STAGE.unowned };
+
+/** Whether the writes of a stage can wait, because no controller can create their objects first. */
+export const canWait = (stage: number): boolean =>
+  stage >= STAGE.inNewNamespace && stage <= STAGE.newNamespace;
 
 /**
  * Orders writes so that Kubernetes' controllers neither delete nor replace what comes back. Of other keys,
@@ -51,7 +61,8 @@ export const NO_OBJECT: Place = { stage: STAGE.unowned };
  *
  * 1. A namespace that exists, because it may be terminating, and would take its objects along.
  * 2. Owners before what they own, which the garbage collector would delete without them.
- * 3. A deleted namespace last. Until then no controller can create anything in it, such as a Secret with a new password.
+ * 3. The objects of a deleted namespace in stages of their own, so that no other write waits with them.
+ * 4. A deleted namespace last. Until then no controller can create anything in it, such as a Secret with a new password.
  */
 export class WriteOrder {
   /** Whether a namespace that is written back was terminating, or may have been. */
@@ -61,21 +72,28 @@ export class WriteOrder {
   /** The objects that own others, by UID. Most objects own nothing, and need no memory. */
   readonly #owners = new Map<string, Place | undefined>();
   readonly #ownerStages = new Map<string, number>();
+  readonly #newNamespaces = new Set<string>();
 
   placeOf({ key, deletes, current, wanted }: ObjectWrite): Place {
     if (deletes) return { stage: current === undefined ? STAGE.deletion : STAGE.objectDeletion };
     if (wanted === undefined) return NO_OBJECT;
     this.hasObjects = true;
     const { id = '', owners = [] } = readable(wanted) ?? {};
+    const path = key.toString('latin1');
+    const [, namespace = '', name = ''] = /\/([^/]+)\/([^/]+)$/.exec(path) ?? [];
     if (isNamespace(key, wanted)) {
-      if (current === undefined) return { stage: STAGE.newNamespace, id };
+      if (current === undefined) {
+        if (name !== '' && this.#newNamespaces.size < MAX_NEW_NAMESPACES)
+          this.#newNamespaces.add(name);
+        return { stage: STAGE.newNamespace, id };
+      }
       this.stopsDeletion ||= readable(current)?.isBeingDeleted !== false;
       return { stage: STAGE.oldNamespace, id };
     }
-    if (wanted !== 'opaque') return { stage: STAGE.unowned, id, owners };
-    const stage = guessStage(key.toString('latin1'));
+    if (wanted !== 'opaque') return { stage: STAGE.unowned, id, owners, namespace };
+    const stage = guessStage(path);
     this.#hasLateOpaque ||= stage > STAGE.unowned;
-    return { stage, id };
+    return { stage, id, namespace };
   }
 
   /** The stages that have writes, in order. `places` gives those of all writes, and is read several times. */
@@ -87,10 +105,11 @@ export class WriteOrder {
   }
 
   /** Call it after {@link stages}. */
-  stageOf({ stage, owners = [] }: Place, depth = 0): number {
+  stageOf({ stage, owners = [], namespace = '' }: Place, depth = 0): number {
+    const offset = this.#newNamespaces.has(namespace) ? STAGE.inNewNamespace : 0;
     const after = (latest: number, owner: Owner): number =>
-      Math.max(latest, this.#stageOfOwner(owner, depth) + 1);
-    return owners.reduce(after, stage);
+      Math.max(latest, this.#stageOfOwner(owner, offset, depth) + 1);
+    return owners.reduce(after, offset + stage);
   }
 
   async #findOwners(places: () => AsyncIterable<Place>): Promise<void> {
@@ -103,11 +122,13 @@ export class WriteOrder {
     }
   }
 
-  #stageOfOwner({ id, kind }: Owner, depth: number): number {
+  #stageOfOwner({ id, kind }: Owner, offset: number, depth: number): number {
     const place = this.#owners.get(id);
     // This owner is in the cluster already, or among the encrypted objects.
-    if (place === undefined)
-      return this.#hasLateOpaque && LATE_OWNERS.includes(kind) ? STAGE.opaqueOwned : STAGE.unowned;
+    if (place === undefined) {
+      const isLate = this.#hasLateOpaque && LATE_OWNERS.includes(kind);
+      return offset + (isLate ? STAGE.opaqueOwned : STAGE.unowned);
+    }
     if (!this.#ownerStages.has(id)) {
       // Ends a circle of owners.
       this.#ownerStages.set(id, place.stage);
