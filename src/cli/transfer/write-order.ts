@@ -19,6 +19,7 @@ const STAGE = {
   objectDeletion: 6 + 2 * MAX_DEPTH,
   /** Is added to the stage of an object whose namespace has yet to be written. */
   inNewNamespace: 7 + 2 * MAX_DEPTH,
+  newEndpointSlice: 13 + 4 * MAX_DEPTH,
   newNamespace: 14 + 4 * MAX_DEPTH,
 } as const;
 
@@ -27,6 +28,7 @@ const USUALLY_OWNING = /\/(?:replicasets|jobs|services\/\w+)\/[^/]+\/[^/]+$/;
 const USUALLY_OWNED =
   /\/(?:pods|secrets|configmaps|persistentvolumeclaims|controllerrevisions|endpointslices)\/[^/]+\/[^/]+$/;
 const CUSTOM_RESOURCE = /\/[^/]+\.[^/]+(?:\/[^/]+){3}$/;
+const ENDPOINT_SLICE = /\/endpointslices\/[^/]+\/[^/]+$/;
 /** The kinds of those resources that own others. */
 const LATE_OWNERS = [
   'ReplicaSet',
@@ -47,6 +49,7 @@ export interface Place {
   readonly owners?: readonly Owner[];
   /** What precedes the name in its key. For an object without a namespace, that is its resource. */
   readonly namespace?: string;
+  readonly isEndpointSlice?: boolean;
 }
 
 export const NO_OBJECT: Place = { stage: STAGE.unowned };
@@ -90,10 +93,11 @@ export class WriteOrder {
       this.stopsDeletion ||= readable(current)?.isBeingDeleted !== false;
       return { stage: STAGE.oldNamespace, id };
     }
-    if (wanted !== 'opaque') return { stage: STAGE.unowned, id, owners, namespace };
+    const object = { id, namespace, isEndpointSlice: ENDPOINT_SLICE.test(path) };
+    if (wanted !== 'opaque') return { ...object, stage: STAGE.unowned, owners };
     const stage = guessStage(path);
     this.#hasLateOpaque ||= stage > STAGE.unowned;
-    return { stage, id, namespace };
+    return { ...object, stage };
   }
 
   /** The stages that have writes, in order. `places` gives those of all writes, and is read several times. */
@@ -105,11 +109,13 @@ export class WriteOrder {
   }
 
   /** Call it after {@link stages}. */
-  stageOf({ stage, owners = [], namespace = '' }: Place, depth = 0): number {
+  stageOf({ stage, owners = [], namespace = '', isEndpointSlice }: Place, depth = 0): number {
     const offset = this.#newNamespaces.has(namespace) ? STAGE.inNewNamespace : 0;
+    // Its controller would delete a slice that waits for its pods.
+    const earliest = offset > 0 && isEndpointSlice ? STAGE.newEndpointSlice : offset + stage;
     const after = (latest: number, owner: Owner): number =>
       Math.max(latest, this.#stageOfOwner(owner, offset, depth) + 1);
-    return owners.reduce(after, offset + stage);
+    return owners.reduce(after, earliest);
   }
 
   async #findOwners(places: () => AsyncIterable<Place>): Promise<void> {

@@ -69,6 +69,17 @@ test('in a deleted namespace, controllers get time to see each owner, encrypted 
   }
 });
 
+test('an EndpointSlice does not wait without its pods', async () => {
+  for (const slice of [object('EndpointSlice-a', 'Service-a'), ENCRYPTED]) {
+    const writes = await writesOf({ ...SHOP, '/r/endpointslices/shop/a': slice });
+    assert.deepEqual(writes.slice(2), [
+      '2000 ms /r/pods/shop/a',
+      '3000 ms /r/endpointslices/shop/a',
+      '4000 ms /r/namespaces/shop',
+    ]);
+  }
+});
+
 test('in a namespace that exists, controllers get no time to make replacements', async () => {
   assert.deepEqual(await writesOf(SHOP, { '/r/namespaces/shop': ENCRYPTED }), [
     '0 ms /r/namespaces/shop',
