@@ -111,6 +111,9 @@ export function positionOf(server: GuardedServer, found: Found): Position {
       hasOtherHistory: server.timelineGuard.others.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
+    timeline: undefined,
+    others: [],
+    lacksEntriesOf: '',
   };
 }
 

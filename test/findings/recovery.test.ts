@@ -21,7 +21,17 @@ function survivor(id: string, term = 2, index = 9, more: Partial<Position> = {})
       findings: listOf({ no_quorum: '' }),
       restricted: true,
     },
-    position: { clusterId: '1', memberId: id, leaderId: '', members: listed(), logEnd, ...more },
+    position: {
+      clusterId: '1',
+      memberId: id,
+      leaderId: '',
+      members: listed(),
+      logEnd,
+      timeline: undefined,
+      others: [],
+      lacksEntriesOf: '',
+      ...more,
+    },
   };
 }
 
