@@ -86,6 +86,10 @@ export interface MemberLayout {
    * time, which must not force a later start.
    */
   readonly removedMark: string;
+  /** A copy of the timeline's record, and when the log last got a client's write. It may be deleted. */
+  readonly timelineFile: string;
+  /** The settings to force that were refused beside a cluster that has gone on. They never act. */
+  readonly forceRefusedMark: string;
   /** What a member without data has learned of its cluster. */
   readonly knownClusterFile: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
@@ -122,6 +126,8 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     sizeFile: join(memberDirectory, 'size'),
     sizeAskedFile: join(memberDirectory, 'size-asked'),
     removedMark: join(memberDirectory, 'removed'),
+    timelineFile: join(memberDirectory, 'timeline'),
+    forceRefusedMark: join(memberDirectory, 'force-refused'),
     knownClusterFile: join(memberDirectory, 'known-cluster'),
     passwordRequest: join(memberDirectory, 'root-password.request'),
     passwordAnswer: join(memberDirectory, 'root-password.answer'),

@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.js';
-import type { Position } from '../proto/generated/kvorumpb.js';
+import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
@@ -164,12 +164,16 @@ export class Findings {
    * the member waits for.
    */
   publicReport(isClientPort = false): Report {
-    const { findings, notices, members, ...rest } = this.report();
+    const { findings, notices, members, position, ...rest } = this.report();
     const isStarting = isClientPort && !this.#isReady;
+    const withoutName = (other: OtherMember): OtherMember => ({ ...other, name: '', peerUrls: [] });
     const withoutDetail = (finding: Finding): Finding =>
       isStarting && OF_THE_START.has(finding.name) ? finding : { ...finding, detail: '' };
     return {
       ...rest,
+      position: position.logEnd
+        ? position
+        : { ...position, others: position.others.map(withoutName) },
       findings: findings.map(withoutDetail),
       notices: notices.map(withoutDetail),
       members: members.map((member) => ({ ...member, name: '', release: '', uiUrls: [] })),

@@ -1,5 +1,6 @@
+import type { Timeline } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
-import type { Position } from '../proto/generated/kvorumpb.js';
+import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found } from './catalog.js';
 
@@ -41,11 +42,14 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
       .map(absenceOf),
   );
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
-  const ignored = server.timelineGuard.others.flatMap((id) => cluster.member(id) ?? []);
+  const ignored = othersOf(server).map(
+    ({ name, peerUrls }) => `${name || 'a former member'} at ${peerUrls.join(' ')}`,
+  );
   const found: Found = {
-    other_history: anyOf(ignored.map((member) => placeOf(member, true))),
+    other_history: anyOf(ignored),
     [server.hasHadLeader ? 'no_quorum' : 'waiting_for_members']: lacksQuorum && absent,
-    no_leader: !lacksQuorum && !server.hasRecentLeader && '',
+    no_leader:
+      !lacksQuorum && !(server.hasRecentLeader && !hasLostLeader(server)) && heldBackText(server),
     members_down: !lacksQuorum && absent,
     witness_alone: witness?.state === 'alone' && '',
     witness_behind: inState('behind'),
@@ -96,13 +100,14 @@ export function positionOf(server: GuardedServer, found: Found): Position {
   const { cluster, leaderId } = server;
   const reached = reachedBy(server);
   const present = cluster.votingMembers().filter(({ id }) => reached.has(id)).length;
-  const mayLackQuorum = leaderId === 0n || (!server.isLeader && present < cluster.quorumSize());
+  const isLeaderless = leaderId === 0n || hasLostLeader(server);
+  const mayLackQuorum = isLeaderless || (!server.isLeader && present < cluster.quorumSize());
+  const { heldBackBy } = server.timelineGuard;
   const isSurvivor = server.hasHadLeader && mayLackQuorum;
   return {
     clusterId: formatId(server.clusterId),
     memberId: formatId(server.memberId),
-    // A learner never campaigns, so it remembers a leader that is gone.
-    leaderId: leaderId === 0n || (found.no_quorum && !server.isLeader) ? '' : formatId(leaderId),
+    leaderId: isLeaderless || (found.no_quorum && !server.isLeader) ? '' : formatId(leaderId),
     members: cluster.members().map(({ id, name, clientUrls, isLearner }) => ({
       id: formatId(id),
       name: isSurvivor ? name : '',
@@ -111,10 +116,44 @@ export function positionOf(server: GuardedServer, found: Found): Position {
       hasOtherHistory: server.timelineGuard.others.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
-    timeline: undefined,
-    others: [],
-    lacksEntriesOf: '',
+    timeline: shownTimeline(cluster.timeline),
+    others: othersOf(server),
+    lacksEntriesOf: heldBackBy === undefined ? '' : formatId(heldBackBy),
   };
+}
+
+/** A learner never campaigns, so it remembers a leader that is gone. A voter would forget it within this time. */
+function hasLostLeader({ isLearner, raft, scope, options }: GuardedServer): boolean {
+  const silentMs = scope.nowMs() - raft.driver.leaderHeardMs;
+  return isLearner && silentMs > 2 * options.electionTicks * options.tickMs;
+}
+
+function heldBackText({ timelineGuard: { heldBackBy }, cluster }: GuardedServer): string {
+  const member = heldBackBy === undefined ? undefined : cluster.member(heldBackBy);
+  return member ? `it lacks entries that ${placeOf(member, true)} has committed` : '';
+}
+
+function othersOf({ timelineGuard: { others, known } }: GuardedServer): OtherMember[] {
+  return others.map((id) => {
+    const [peer, member] = [known.of(id), known.member(id)];
+    return {
+      name: member ? nameOf(member) : '',
+      peerUrls: [...known.urlsOf(peer)],
+      timeline: shownTimeline(peer.answer?.standing.timeline),
+    };
+  });
+}
+
+function shownTimeline(timeline: Timeline | null | undefined): Position['timeline'] {
+  if (!timeline) return undefined;
+  const {
+    id,
+    kind,
+    ancestors: [parentId = ''],
+    revision,
+    unixMs,
+  } = timeline;
+  return { id, kind, parentId, revision, unixMs };
 }
 
 function placeOf(member: Member, hasHadLeader: boolean): string {

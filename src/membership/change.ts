@@ -32,7 +32,12 @@ export type MembershipChange =
       /** Known once it is applied. */
       readonly entry?: Landmark;
     }
-  | { readonly kind: 'remove'; readonly id: bigint }
+  | {
+      readonly kind: 'remove';
+      readonly id: bigint;
+      /** Its entry, if a forced start has written it. Known once it is applied. */
+      readonly forcedIndex?: number;
+    }
   | {
       /** To an etcd or an older kvorum it is an update of this voter that changes nothing. */
       readonly kind: 'witness';

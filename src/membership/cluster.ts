@@ -1,6 +1,7 @@
 import { EtcdError } from '../base/errors.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { areSameUrls, nowhere } from '../base/new-addresses.js';
+import { descendsFrom, forkOf, parseTimeline, type Timeline } from '../base/timeline.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
@@ -12,6 +13,7 @@ export interface MembershipRecords {
   deleteMember(key: Buffer): void;
   putRemovedMember(key: Buffer, value: Buffer): void;
   putSize(value: Buffer): void;
+  putTimeline(value: Buffer): void;
   putVersion(version: Buffer): void;
   putStorageVersion(version: Buffer): void;
   deleteStorageVersion(): void;
@@ -30,6 +32,8 @@ export interface LoggedSize extends Landmark {
 
 /** In the bucket `cluster`: a {@link LoggedSize} as JSON. */
 export const SIZE_KEY = Buffer.from('kvorumSize');
+/** In the bucket `cluster`: a `Timeline` as JSON, with the `restoredRevision` at that time. */
+export const TIMELINE_KEY = Buffer.from('kvorumTimeline');
 /** The default of --max-learners. */
 export const DEFAULT_MAX_LEARNERS = 1;
 /** The stored value for the id of a removed member, which can never be used again. */
@@ -54,6 +58,8 @@ export class Cluster {
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
   #size: LoggedSize | undefined;
+  #timeline: Timeline | undefined;
+  #timelineRestoredRevision = 0;
   #version: string | undefined;
   #storageVersion: string | undefined;
 
@@ -79,6 +85,12 @@ export class Cluster {
     this.#size = value && JSON.parse(value.toString());
   }
 
+  restoreTimeline(value: Buffer | undefined): void {
+    const json = value && JSON.parse(value.toString());
+    this.#timeline = parseTimeline(json);
+    this.#timelineRestoredRevision = json?.restoredRevision ?? 0;
+  }
+
   restoreVersions(version: string | undefined, storageVersion: string | undefined): void {
     this.#version = version;
     this.#storageVersion = storageVersion;
@@ -89,6 +101,7 @@ export class Cluster {
     this.#members.clear();
     this.#removed.clear();
     this.#size = undefined;
+    this.#timeline = undefined;
     this.#version = undefined;
     this.#storageVersion = undefined;
   }
@@ -147,6 +160,16 @@ export class Cluster {
   /** Undefined until `kvorum resize` has set one. */
   get loggedSize(): LoggedSize | undefined {
     return this.#size;
+  }
+
+  /** Undefined until a leader of this version has committed a record, or the log has forked. */
+  get timeline(): Timeline | undefined {
+    return this.#timeline;
+  }
+
+  /** Whether kvorum 0.3.0 has restored this data since the record was stored, and left it as it was. */
+  get isTimelineOutdated(): boolean {
+    return this.#timelineRestoredRevision !== this.restoredRevision;
   }
 
   /** The client URLs of all members, sorted. */
@@ -245,6 +268,7 @@ export class Cluster {
         break;
       case 'remove':
         this.removeMember(change.id);
+        if (change.forcedIndex !== undefined) this.#fork('force', change.forcedIndex);
         break;
       case 'witness':
         this.#setWitness(voterCount === 2 ? change.witness : { ...change.witness, epoch: 0 });
@@ -261,6 +285,27 @@ export class Cluster {
     this.#size = size;
     this.#records.putSize(Buffer.from(JSON.stringify(size)));
     this.#logger.info('set the size of the cluster', { size: size.size });
+  }
+
+  /** Applies a leader's record. One that was proposed before a fork does not undo that. */
+  applyTimeline(timeline: Timeline): void {
+    if (timeline.id === this.#timeline?.id || descendsFrom(this.#timeline, timeline.id)) return;
+    this.setTimeline(timeline);
+    const { id, kind, ancestors, revision } = timeline;
+    this.#logger.info('set the timeline', { timeline: id, kind, parent: ancestors[0], revision });
+  }
+
+  setTimeline(timeline: Timeline | undefined): void {
+    const { restoredRevision } = this;
+    this.#timeline = timeline;
+    this.#timelineRestoredRevision = restoredRevision;
+    this.#records.putTimeline(Buffer.from(JSON.stringify({ ...timeline, restoredRevision })));
+  }
+
+  /** `index` is the first entry that the parent lacks. A forced start has one for each removed member. */
+  #fork(kind: 'force' | 'move', index: number): void {
+    if (this.#timeline?.id === '' && this.#timeline.kind === kind) return;
+    this.setTimeline(forkOf(this.#timeline, kind, index - 1));
   }
 
   #setWitness(witness: WitnessUse): void {
@@ -285,6 +330,7 @@ export class Cluster {
       this.#log('updated member', member);
     }
     if (lineage !== undefined) this.#setWitness({ lineage, epoch: 0 });
+    if (entry !== undefined) this.#fork('move', entry.index);
     this.onMoved?.();
   }
 

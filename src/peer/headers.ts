@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { formatLabel, parseLabel, type TimelineLabel } from '../base/timeline.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerSettings } from './options.js';
 import { parsePeerUrl } from './peer-url.js';
@@ -15,8 +16,12 @@ export const INCOMPATIBLE_VERSION = 'incompatible version';
 export const CLUSTER_ID_MISMATCH = 'cluster ID mismatch';
 
 /** The headers with which this member identifies itself to others. */
-export function introduction(settings: PeerSettings): Record<string, string> {
+export function introduction(
+  settings: PeerSettings,
+  label?: TimelineLabel,
+): Record<string, string> {
   return {
+    ...labelHeader(label),
     'X-Server-From': formatNodeId(settings.memberId),
     'X-Server-Version': settings.version,
     'X-Min-Cluster-Version': MIN_CLUSTER_VERSION,
@@ -24,6 +29,13 @@ export function introduction(settings: PeerSettings): Record<string, string> {
     'X-PeerURLs': settings.peerUrls.join(','),
   };
 }
+
+export const labelHeader = (label: TimelineLabel | undefined): Record<string, string> =>
+  label ? { 'X-Kvorum-Timeline': formatLabel(label) } : {};
+
+/** Undefined if an etcd or an earlier kvorum has sent the headers. */
+export const labelIn = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
+  parseLabel(headerText(headers, 'x-kvorum-timeline'));
 
 /** The value of a header; empty if it is missing. `name` must be in lower case. */
 export function headerText(headers: IncomingHttpHeaders, name: string): string {
@@ -81,6 +93,8 @@ export interface Call {
   readonly to: NodeId | undefined;
   /** The host and port that it has dialed. */
   readonly host: string;
+  /** Undefined if it is an etcd or an earlier kvorum. */
+  readonly timeline?: TimelineLabel | undefined;
 }
 
 /** Reads the headers of {@link introduction}; undefined if they are missing. */
@@ -90,7 +104,9 @@ export function callOf(headers: IncomingHttpHeaders): Call | undefined {
   );
   if (clusterId === undefined || from === undefined) return undefined;
   const peerUrls = headerText(headers, 'x-peerurls').split(',').filter(isPeerUrl);
-  return { clusterId, from, peerUrls, to, host: headerText(headers, 'host') };
+  const timeline = labelIn(headers);
+  const host = headerText(headers, 'host');
+  return { clusterId, from, peerUrls, to, host, ...(timeline && { timeline }) };
 }
 
 function isPeerUrl(text: string): boolean {

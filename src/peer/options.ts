@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import type { TimelineLabel } from '../base/timeline.js';
 import { SERVER_VERSION } from '../base/version.js';
 import type { Message, NodeId } from '../raft/index.js';
 import type { PeerConnector, PeerTls } from './connector.js';
@@ -74,6 +75,15 @@ export interface PeerHandlers {
 
   /** Whether the member with this id was removed from the cluster. Its requests are then refused, and it stops. */
   isRemoved(id: NodeId): boolean;
+
+  /** What this member says about its timeline in each request, and in its response to a stream. */
+  label?(): TimelineLabel | undefined;
+
+  /**
+   * What another member has said about its timeline, before its messages are received; undefined if
+   * it is an etcd or an earlier kvorum. `peerUrls` is empty if this member has dialed it.
+   */
+  introduced?(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
 
   /** Messages to this member were lost. */
   reportUnreachable(id: NodeId): void;

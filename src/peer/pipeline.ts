@@ -65,7 +65,7 @@ export class Pipeline {
 
   /** Never rejects. */
   async #post(message: Message): Promise<void> {
-    const { settings } = this.#context;
+    const { settings, handlers } = this.#context;
     const url = this.#picker.pick();
     try {
       const body = encodeMessage(message);
@@ -75,7 +75,7 @@ export class Pipeline {
           method: 'POST',
           path: '/raft',
           headers: {
-            ...introduction(settings),
+            ...introduction(settings, handlers.label?.()),
             'Content-Type': 'application/protobuf',
             'Content-Length': String(body.length),
           },

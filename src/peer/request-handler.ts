@@ -5,7 +5,7 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { refuse, refuseOtherMethods, sendError, sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
 import { FrameTooLargeError, FrameTruncatedError } from './errors.js';
-import { headerText, incompatibility, parseId } from './headers.js';
+import { callOf, headerText, incompatibility, labelHeader, parseId } from './headers.js';
 import { isWireType, messageFault } from './message-check.js';
 import { decodeMessage } from './message-decoder.js';
 import type { Peer } from './peer.js';
@@ -78,11 +78,13 @@ export class RequestHandler {
     return true;
   }
 
-  /** Stores the URLs of an unknown sender, so that it can be answered. */
+  /** Stores the URLs of an unknown sender, so that it can be answered, and reports its timeline. */
   #addSender(request: IncomingMessage): void {
     const from = parseId(headerText(request.headers, 'x-server-from'));
     const urls = headerText(request.headers, 'x-peerurls');
     if (from !== undefined && urls !== '') this.#directory.addRemote(from, urls.split(','));
+    const call = callOf(request.headers);
+    if (call) this.#context.handlers.introduced?.(call.from, call.timeline, call.peerUrls);
   }
 
   async #takePost(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -144,6 +146,8 @@ export class RequestHandler {
     const { settings, handlers } = this.#context;
     if (refuseOtherMethods(request, response, 'GET')) return;
     response.setHeader('X-Server-Version', settings.version);
+    for (const [name, value] of Object.entries(labelHeader(handlers.label?.())))
+      response.setHeader(name, value);
     this.#setClusterId(response);
     if (this.#refuseIncompatible(request, response)) return;
     const deny = (status: number, reason: string) => {

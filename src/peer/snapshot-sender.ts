@@ -82,7 +82,10 @@ export class SnapshotSender {
         url,
         method: 'POST',
         path: snapshot.areFiles === true ? '/raft/snapshot/files' : '/raft/snapshot',
-        headers: { ...introduction(settings), 'Content-Type': 'application/octet-stream' },
+        headers: {
+          ...introduction(settings, this.#context.handlers.label?.()),
+          'Content-Type': 'application/octet-stream',
+        },
         reuseConnection: false,
       },
       { connectMs: settings.dialTimeoutMs, idleMs: settings.snapshotIdleTimeoutMs },

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { parseTimeline, type Timeline } from '../base/timeline.js';
 import { PeerRequestError } from './errors.js';
-import { type Call, callOf, headerText, parseId } from './headers.js';
+import { type Call, callOf, headerText, labelHeader, parseId } from './headers.js';
 import { integerField, objectFields, stringList } from './json.js';
 
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;
@@ -30,6 +31,10 @@ export interface Standing {
   readonly caller?: string;
   /** Some of its committed entries, in their order. An earlier kvorum has them only with a move. */
   readonly landmarks?: readonly CommittedEntry[];
+  /** The record that it has committed; null if it has none. Undefined if it has no data, or is an earlier kvorum. */
+  readonly timeline?: Timeline | null;
+  /** The ids in the entries that it does not know to be committed. */
+  readonly loggedTimelines?: readonly string[];
   /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;
   /** Undefined while it starts, or if it is an earlier kvorum. */
@@ -55,12 +60,17 @@ export interface HistoryReport {
   readonly hasRemovedAsker: boolean;
   /** Its applied index, if the asking member has not served up to that index; otherwise 0. */
   readonly askerUnusedIndex: number;
+  /** Its clock, and by that clock the last write of a client in its log. 0 from an earlier kvorum. */
+  readonly unixMs: number;
+  readonly lastWriteUnixMs: number;
+  /** It does not campaign, because another member has committed entries that it lacks. */
+  readonly isHeldBack: boolean;
 }
 
 /** What a member with data adds to the question. It is sent in headers, which other versions ignore. */
 export interface StandingQuestion {
   /** Identifies the asking member. A member without data treats this like any other {@link Call}. */
-  readonly asker?: Pick<Call, 'clusterId' | 'from' | 'peerUrls'> | undefined;
+  readonly asker?: Pick<Call, 'clusterId' | 'from' | 'peerUrls' | 'timeline'> | undefined;
   /** The asker's last committed request, whose checksum it wants to compare. */
   readonly index?: number | undefined;
 }
@@ -71,6 +81,7 @@ export function questionHeaders({ asker, index }: StandingQuestion): Record<stri
       'X-Etcd-Cluster-ID': asker.clusterId.toString(16),
       'X-Server-From': asker.from.toString(16),
       'X-PeerURLs': asker.peerUrls.join(),
+      ...labelHeader(asker.timeline),
     }),
     ...(index !== undefined && { 'X-Kvorum-Entry': String(index) }),
   };
@@ -108,6 +119,10 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
     ...(typeof caller === 'string' && { caller }),
     ...decodeMove(objectFields(fields.get('move') ?? {})),
     ...(Array.isArray(landmarks) && { landmarks: landmarks.map(decodeEntry) }),
+    ...(fields.has('timeline') && {
+      timeline: parseTimeline(fields.get('timeline')) ?? null,
+      loggedTimelines: stringList(fields.get('loggedTimelines')),
+    }),
     ...(fields.get('founds') === true && { founds: true }),
     ...(fields.has('history') && { history: decodeHistory(objectFields(fields.get('history'))) }),
   };
@@ -130,6 +145,9 @@ function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
     ...(fields.has('leads') && { leads: decodeEntry(fields.get('leads')) }),
     askerUnusedIndex: integerField(fields, 'askerUnusedIndex'),
     hasRemovedAsker: fields.get('hasRemovedAsker') === true,
+    unixMs: integerField(fields, 'unixMs'),
+    lastWriteUnixMs: integerField(fields, 'lastWriteUnixMs'),
+    isHeldBack: fields.get('isHeldBack') === true,
   };
 }
 

@@ -4,7 +4,7 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
 import { FrameTruncatedError, PeerRequestError } from './errors.js';
-import { introduction, supportsStreams } from './headers.js';
+import { introduction, labelIn, supportsStreams } from './headers.js';
 import { isLinkHeartbeat } from './link-heartbeat.js';
 import { isForwardable, messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
@@ -52,7 +52,7 @@ export class StreamReader {
   }
 
   #dial(): void {
-    const { settings, clock } = this.#context;
+    const { settings, clock, handlers } = this.#context;
     this.#lastDialMs = clock.nowMs();
     const url = this.#picker.pick();
     const request = this.#scope.open(
@@ -60,7 +60,10 @@ export class StreamReader {
         url,
         method: 'GET',
         path: `/raft/stream/${this.#kind}/${formatNodeId(settings.memberId)}`,
-        headers: { ...introduction(settings), 'X-Raft-To': formatNodeId(this.#peerId) },
+        headers: {
+          ...introduction(settings, handlers.label?.()),
+          'X-Raft-To': formatNodeId(this.#peerId),
+        },
         reuseConnection: false,
       },
       { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs },
@@ -71,6 +74,9 @@ export class StreamReader {
       failure ??= error;
     });
     request.on('response', (response) => {
+      // A refusal counts too, unless it comes from a proxy or from a member without data.
+      if (response.headers['x-etcd-cluster-id'] !== undefined && !this.#scope.isClosed)
+        handlers.introduced?.(this.#peerId, labelIn(response.headers), []);
       if (response.statusCode === 200 && supportsStreams(response.headers, settings)) {
         isOpen = true;
         this.#read(request, response, (error) => {

@@ -213,3 +213,35 @@ export function decodeInternalRequest(data: Uint8Array): InternalRequest {
   const requester = isNobody ? NOBODY : { userName, authRevision };
   return { kind, body, idPrefix, idSuffix, requester };
 }
+
+/** The first byte of an entry whose request has a higher field number than the header. */
+const HEADER_FIRST_BYTE = ((HEADER_FIELD * 8 + WIRE_BYTES) & 0x7f) | 0x80;
+
+/**
+ * Decodes a request about users or the cluster. Undefined for any other entry, at the cost of one
+ * comparison, so that a long log can be searched.
+ */
+export function requestAfterHeader(data: Uint8Array): InternalRequest | undefined {
+  if (data[0] !== HEADER_FIRST_BYTE) return undefined;
+  try {
+    return decodeInternalRequest(data);
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
+}
+
+/** Members revoke leases, compact and raise alarms by themselves, so those requests do not count. */
+const CLIENT_WRITES: ReadonlySet<number | undefined> = new Set([
+  ...[RequestKind.put, RequestKind.deleteRange, RequestKind.txn, RequestKind.leaseGrant],
+  ...[RequestKind.authEnable, RequestKind.authDisable, RequestKind.authUserChangePassword],
+  ...[RequestKind.authUserAdd, RequestKind.authUserGrantRole, RequestKind.authUserRevokeRole],
+  ...[RequestKind.authUserDelete, RequestKind.authRoleAdd, RequestKind.authRoleDelete],
+  ...[RequestKind.authRoleGrantPermission, RequestKind.authRoleRevokePermission],
+]);
+
+/** Whether the data of a log entry is a client's change of keys, leases or users. */
+export function isClientWrite(data: Uint8Array): boolean {
+  const first = data[0] ?? 0;
+  return CLIENT_WRITES.has(first < 0x80 ? first >>> 3 : requestAfterHeader(data)?.kind);
+}

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
+import type { TimelineLabel } from '../base/timeline.js';
 import type { Cluster, Member } from '../membership/index.js';
 import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
@@ -42,6 +43,9 @@ export interface PeerLinkDependencies {
 
 /** Decides whose messages reach Raft (`start/timeline-guard.ts`). */
 export interface MessageGuard {
+  /** See `PeerHandlers`. */
+  readonly label: TimelineLabel;
+  introduced(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
   /** Those that pass now. It may pass others to {@link PeerLink.deliver} later. */
   admit(messages: readonly Message[]): readonly Message[];
   admitSnapshot(message: Message): Promise<boolean>;
@@ -77,6 +81,8 @@ export class PeerLink {
       handlers: {
         receive: (messages) => this.#receive(messages),
         saveSnapshot: (message, database) => this.#save(message, database),
+        label: () => this.#guard?.label,
+        introduced: (id, label, peerUrls) => this.#guard?.introduced(id, label, peerUrls),
         isRemoved: (id) => cluster.isRemoved(id),
         reportUnreachable: (id) => {
           if (this.#takesPart) driver.reportUnreachable(id);

@@ -129,7 +129,7 @@ export class KvorumServer {
   readonly witness: Witness | undefined;
   readonly #witnessSwitch: WitnessSwitch;
   readonly #preferredLeader: PreferredLeader;
-  readonly #publisher: Publisher;
+  protected readonly publisher: Publisher;
   readonly #mover: Mover;
   readonly #versions: VersionMonitor;
 
@@ -148,6 +148,8 @@ export class KvorumServer {
   protected readonly logger: Logger;
   /** If set, the member stores this text when it stops, and refuses to start again (`base/layout.ts`). */
   protected exclusion: string | undefined;
+  /** `tookOver`: this member leads, and has applied all earlier entries. `stopping`: its log has its last entry. */
+  protected hooks: { tookOver(): void; stopping(): Promise<void> } | undefined;
   readonly #rootPassword: RootPasswordDependencies;
   /** Whether no move to new addresses is under way. */
   #hasArrived = false;
@@ -227,7 +229,12 @@ export class KvorumServer {
       { ...core, leadership },
     );
     const { name, advertiseClientUrls: clientUrls, initialMembers, firstMembers } = options;
-    this.#publisher = new Publisher({ memberId, clusterId, name, clientUrls }, core);
+    const isJustRestored = (): boolean =>
+      state.cluster.restoredRevision > 0 && state.backend.consistentTerm === 1;
+    this.publisher = new Publisher(
+      { memberId, clusterId, name, clientUrls },
+      { ...core, isJustRestored },
+    );
     this.#mover = new Mover(localId, { ...core, membership });
     const { sizeFile, sizeAskedFile } = layoutOf(options.dataDir);
     const size =
@@ -281,10 +288,11 @@ export class KvorumServer {
       },
       confChangeDecided: (index, outcome) => this.#confChangeDecided(index, outcome),
       installed: () => {
-        this.#publisher.found(this.cluster.member(this.memberId));
+        this.publisher.found(this.cluster.member(this.memberId));
         this.membershipChanges.installed();
       },
       becameLeader: () => {
+        this.hooks?.tookOver();
         this.#versions.check();
         if (this.#hasArrived) this.#witnessSwitch.start();
       },
@@ -312,7 +320,7 @@ export class KvorumServer {
     this.spaceAlarm.update();
     // 2. Raft, and the services that propose to it.
     this.raft.start();
-    this.#publisher.start();
+    this.publisher.start();
     this.revisionTimes.start();
     this.scrub.start();
     void answerResets(this.options.dataDir, this.#rootPassword);
@@ -327,7 +335,7 @@ export class KvorumServer {
     await new Promise<void>((resolve) => {
       this.#resolveArrived = resolve;
     });
-    await this.#publisher.published;
+    await this.publisher.published;
     await this.#versions.decidedIfAlone();
     await settleRootPassword(this.options, this.#rootPassword);
     // A stop also ends the wait for the password.
@@ -495,6 +503,7 @@ export class KvorumServer {
       // 2. Raft and the apply loop end, and with them all writes.
       () => this.raft.stop(),
       () => this.#markExclusion(),
+      async () => await this.hooks?.stopping(),
       // 3. Compactions and checkpoints end.
       () => this.store.close(),
       // 4. The files are closed, each even if the one before has failed.

@@ -10,7 +10,7 @@ import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
 import type { Identity } from '../server/state/initial-cluster.js';
 import { EMPTY_ORIGIN } from './facts.js';
-import { identify, mayHaveToken } from './identity.js';
+import { identify, isTokenOf, mayHaveToken } from './identity.js';
 import { findByUrls, type JoinOptions } from './join.js';
 import { hasPublished, notListedError, refuseIfUsed, usedIdError } from './used-id.js';
 
@@ -151,7 +151,8 @@ export class BootstrapGate {
     if (relation === 'other-cluster') {
       // A survivor that was restored as a cluster of one has another id.
       const token = this.#options.initialClusterToken;
-      if (history?.restoredRevision && mayHaveToken(token, standing.clusterId, [history]))
+      const isStored = isTokenOf(standing.timeline, token);
+      if (history?.restoredRevision && mayHaveToken(token, isStored, standing.clusterId, [history]))
         note('has served');
       throw new PeerRequestError(`it belongs to another cluster, ${formatId(standing.clusterId)}`);
     }

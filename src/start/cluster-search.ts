@@ -106,8 +106,11 @@ export class ClusterSearch {
   }
 
   async #remember(cluster: KnownCluster | undefined): Promise<void> {
-    if (cluster !== undefined && cluster !== this.#remembered)
+    if (cluster !== undefined && cluster !== this.#remembered) {
       await rememberCluster(cluster, this.#start);
+      const fields = { 'cluster-id': formatId(cluster.clusterId), timeline: cluster.timeline };
+      this.#start.logger.info('this address belongs to a cluster', fields);
+    }
     this.#remembered = cluster;
     this.#noteClusterIds();
   }
@@ -161,7 +164,14 @@ export class ClusterSearch {
       try {
         const { relation, standing } = await identify(url, clusterId, queries);
         const { stage, origin, size } = standing;
-        const answer = { ...member, stage, origin, clusterId: standing.clusterId, problem: '' };
+        const answer = {
+          ...member,
+          stage,
+          origin,
+          clusterId: standing.clusterId,
+          problem: '',
+          onlyJoins: stage === 'blank' && !standing.founds,
+        };
         if (relation !== 'other-cluster') {
           if (stage === 'running' || size === changedSizeOf(options)) return answer;
           // Their logs would begin with different members.

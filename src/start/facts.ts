@@ -41,6 +41,8 @@ export interface WholeDirectory {
    * Whether `--force-new-cluster-once` is unset, matches the end of this member's log, or does not.
    */
   readonly forceOnce: 'none' | 'current' | 'outdated';
+  /** These settings to force were refused before, while the cluster went on without this member. */
+  readonly isForceEnded?: boolean;
   readonly address?: ChangedAddress | undefined;
 }
 
@@ -147,6 +149,12 @@ export interface PeerFacts extends InitialMember {
    * It serves a cluster that has replaced this member's, by a restore or by removing this member.
    */
   readonly hasTakenOver?: boolean;
+  /** It has committed entries that this member lacks. */
+  readonly isAhead?: boolean;
+  /** It does not campaign, because it lacks committed entries. */
+  readonly isHeldBack?: boolean;
+  /** It has no data, and `--initial-cluster-state=existing`. */
+  readonly onlyJoins?: boolean;
 }
 
 /** What peers, backup and witness say. */

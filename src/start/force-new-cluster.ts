@@ -19,7 +19,7 @@ import {
   type MemberAddress,
   membersAfter,
 } from '../server/state/log-membership.js';
-import { distantTerm } from './identity.js';
+import { distantTerm } from './term-jump.js';
 
 /** The voters at the end of the log. The store may be far behind that, or empty after a repair. */
 export function votersOf(

@@ -29,6 +29,24 @@ export function forceTokenOf(name: string, storage: MemoryStorage, revision: num
   return `${name}@${storage.term(index) ?? 0}.${index}${checksumAt(storage, index, revision)}`;
 }
 
+/**
+ * The token to print for the operator. If the present setting has it, that one has been refused for
+ * good, so this is another spelling of it.
+ */
+export function unusedForceToken(
+  { name, forceNewClusterOnce }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
+  storage: MemoryStorage,
+  revision: number,
+): string {
+  const token = forceTokenOf(name, storage, revision);
+  const index = storage.lastIndex();
+  return token === forceNewClusterOnce ? `${name}@${storage.term(index) ?? 0}.${index}` : token;
+}
+
+/** The settings that force a start, as `layout.forceRefusedMark` stores them. */
+export const forceSettingsOf = (options: ServerOptions): string =>
+  JSON.stringify([options.forceNewCluster, options.forceNewClusterOnce ?? '']);
+
 export function checkForceToken(
   { name, forceNewClusterOnce = '' }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
   storage: MemoryStorage,

@@ -5,7 +5,11 @@
 import type { Scope } from '../base/scope.js';
 import type { ClusterQueries } from '../peer/index.js';
 import { clusterIdOf, type InitialClusterOptions } from '../server/state/initial-cluster.js';
-import { identify, type OwnData } from './identity.js';
+import { identify } from './identity.js';
+import type { OwnData } from './landmarks.js';
+import { hasHadLeader } from './raft-log.js';
+import type { TimelineFile } from './timeline-file.js';
+import { otherSideOf } from './timeline-judge.js';
 
 /** Members that start at the same time need this long before they answer each other. */
 const PATIENCE_MS = 3000;
@@ -16,7 +20,7 @@ const PATIENCE_MS = 3000;
  * in time or, with `trustsFirstAnswer`, as soon as any member lists this one.
  */
 export function findClusterWithout(
-  data: OwnData,
+  data: OwnData & { readonly timelineFile: TimelineFile },
   options: InitialClusterOptions & { readonly trustsFirstAnswer: boolean },
   { queries, scope }: { readonly queries: ClusterQueries; readonly scope: Scope },
 ): Promise<number | undefined> {
@@ -27,8 +31,16 @@ export function findClusterWithout(
       resolve(revision);
     };
     const isWithout = async (url: string): Promise<boolean> => {
+      const askedUnixMs = scope.unixMs();
       const { relation, standing } = await identify(url, data, queries);
-      if (relation === 'other-timeline') return true;
+      if (relation === 'other-timeline') {
+        // Data that clients have written since that timeline began is never given up for it.
+        const answer = { relation, standing, askedUnixMs, answeredUnixMs: scope.unixMs() };
+        const { timeline, beganUnixMs } = otherSideOf(answer, { peerUrls: [url] });
+        return (
+          !timeline || !hasHadLeader(data.log) || data.timelineFile.lastWriteUnixMs < beganUnixMs
+        );
+      }
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
       const { members } = await queries.members(url);

@@ -1,16 +1,16 @@
 import { asError } from '../base/errors.js';
 import { DataDirectoryError } from '../server/errors.js';
-import type { MemberData } from '../server/member-data.js';
 import type { ServerDependencies, ServerOptions } from '../server/options.js';
 import { KvorumServer } from '../server/server.js';
 import { outdatedAdvice } from './advice.js';
 import { BootstrapGate } from './bootstrap-gate.js';
-import { forceTokenOf } from './force-token.js';
+import { unusedForceToken } from './force-token.js';
 import { findClusterWithout } from './former-member.js';
 import { rememberCluster } from './known-cluster.js';
-import { openMemberData } from './open-member.js';
+import { type OpenedMember, openMemberData } from './open-member.js';
 import { hasHadLeader } from './raft-log.js';
 import { TimelineGuard } from './timeline-guard.js';
+import { TimelineKeeper } from './timeline-keeper.js';
 
 const ASK_IF_REMOVED_MS = 1000;
 
@@ -21,6 +21,8 @@ const ASK_IF_REMOVED_MS = 1000;
 export class GuardedServer extends KvorumServer {
   /** Knows which members are on this member's timeline, and answers their questions about it. */
   readonly timelineGuard: TimelineGuard;
+  readonly #timelineKeeper: TimelineKeeper;
+  readonly #opened: OpenedMember;
   #gate: BootstrapGate | undefined;
 
   /**
@@ -45,16 +47,29 @@ export class GuardedServer extends KvorumServer {
     return server;
   }
 
-  private constructor(options: ServerOptions, dependencies: ServerDependencies, data: MemberData) {
+  private constructor(
+    options: ServerOptions,
+    dependencies: ServerDependencies,
+    data: OpenedMember,
+  ) {
     super(options, dependencies, data);
-    const { scope, logger, queries } = this;
+    const { scope, logger, queries, publisher } = this;
     const { driver, peers, diskLog } = this.raft;
-    this.timelineGuard = new TimelineGuard(
-      options,
-      { log: data.log, state: data.state, diskLog },
-      { scope, logger, queries, driver, peers, exclude: (reason) => this.#exclude(reason) },
-    );
+    const own = { log: data.log, state: data.state, diskLog };
+    const tools = { scope, logger, queries, driver, peers, random: dependencies.random };
+    this.#opened = data;
+    this.timelineGuard = new TimelineGuard(options, own, {
+      ...tools,
+      file: data.timelineFile,
+      exclude: (reason) => this.#exclude(reason),
+    });
+    const { known } = this.timelineGuard;
+    this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, known, publisher });
     peers.attach(this.timelineGuard);
+    this.hooks = {
+      tookOver: () => this.#timelineKeeper.tookOver(),
+      stopping: () => data.timelineFile.save(driver.lastWriteUnixMs),
+    };
   }
 
   /**
@@ -68,6 +83,7 @@ export class GuardedServer extends KvorumServer {
     // 1. Find out who is on another timeline. Until then, this member does not campaign.
     const identified = this.timelineGuard.start();
     scope.spawn(identified);
+    scope.setInterval(() => this.#timelineKeeper.check(), options.tickMs);
     // 2. Check the data and the witness. The corruption check may wait for a silent member, so dial the
     //    others before it: one that has lost its data learns from our calls that its cluster exists.
     if (options.initialCorruptCheck) raft.peers.setPeers(this.cluster.members());
@@ -104,7 +120,7 @@ export class GuardedServer extends KvorumServer {
   get logEnd(): { readonly term: number; readonly index: number; readonly occasion: string } {
     const { storage } = this.data.log;
     const index = storage.lastIndex();
-    const occasion = forceTokenOf(this.options.name, storage, this.store.revision);
+    const occasion = unusedForceToken(this.options, storage, this.store.revision);
     return { term: storage.term(index) ?? 0, index, occasion };
   }
 
@@ -113,7 +129,9 @@ export class GuardedServer extends KvorumServer {
     const options = { ...this.options, trustsFirstAnswer: false };
     this.scope.setTimeout(async () => {
       if (this.hasRecentLeader) return;
-      if ((await findClusterWithout(this.data, options, this)) === undefined) this.#stopIfRemoved();
+      await this.#opened.timelineFile.save(this.raft.driver.lastWriteUnixMs);
+      if ((await findClusterWithout(this.#opened, options, this)) === undefined)
+        this.#stopIfRemoved();
       else this.stopAsRemoved(0);
     }, ASK_IF_REMOVED_MS);
   }

@@ -3,7 +3,6 @@
  * out other processes. The open files are passed on to the plan.
  */
 
-import { EMPTY_REVISION } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { CorruptStoreError } from '../mvcc/index.js';
@@ -31,11 +30,12 @@ import {
   type WholeDirectory,
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
-import { checkForceToken, forceTokenOf } from './force-token.js';
+import { checkForceToken, forceSettingsOf, unusedForceToken } from './force-token.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
+import { TimelineFile } from './timeline-file.js';
 
 export interface OpenBackend {
   readonly backend: Backend;
@@ -56,7 +56,8 @@ export type Inspected =
   | (WholeDirectory &
       OpenFiles & {
         readonly otherVoters: readonly MemberAddress[];
-        /** It has restored keys, and has had no leader since. */
+        readonly timelineFile: TimelineFile;
+        /** It is restored, and has had no leader since. */
         readonly isRestored: boolean;
       })
   | (BlankDirectory & OpenBackend)
@@ -182,7 +183,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       layout,
     );
     state = await restoreState(options, start, backend, log.clusterId);
-    const [exclusion, oldToken] = (await readExclusion(start))?.split('\n') ?? [];
+    const [exclusion, oldToken] = (await readMark(layout.removedMark, start))?.split('\n') ?? [];
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -190,11 +191,13 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       kind: 'whole',
       log,
       state,
-      isRestored: !['', EMPTY_ORIGIN].includes(log.origin) && state.store.revision > EMPTY_REVISION,
+      isRestored: !['', EMPTY_ORIGIN].includes(log.origin),
+      timelineFile: await TimelineFile.open({ log, state }, start),
       isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
       hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
       outdatedBy: exclusion || undefined,
-      forceToken: forceTokenOf(options.name, log.storage, state.store.revision),
+      forceToken: unusedForceToken(options, log.storage, state.store.revision),
+      isForceEnded: (await readMark(layout.forceRefusedMark, start)) === forceSettingsOf(options),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:
@@ -209,13 +212,13 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
   }
 }
 
-/** The mark has one sentence, so this is ample. */
+/** A mark has one sentence, so this is ample. */
 const MAX_MARK_BYTES = 65_536;
 
-/** A mark that cannot be read still says that the member must not start. */
-async function readExclusion({ layout, disk }: Start): Promise<string | undefined> {
-  if (!(await disk.exists(layout.removedMark))) return undefined;
-  const bytes = await readWholeFile(disk, layout.removedMark, MAX_MARK_BYTES).catch(() => []);
+/** A mark that cannot be read counts as an empty one. */
+async function readMark(path: string, { disk }: Start): Promise<string | undefined> {
+  if (!(await disk.exists(path))) return undefined;
+  const bytes = await readWholeFile(disk, path, MAX_MARK_BYTES).catch(() => []);
   return Buffer.from(bytes).toString();
 }
 

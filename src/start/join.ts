@@ -12,7 +12,7 @@ import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
 import type { Identity } from '../server/state/initial-cluster.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../server/state/releases.js';
-import { refuseIfUsed } from './used-id.js';
+import { hasPublished, refuseIfUsed } from './used-id.js';
 
 /** A running cluster to which this member belongs. */
 export interface Joining extends Identity {
@@ -27,27 +27,40 @@ export interface JoinOptions {
 }
 
 /**
- * Determines this member's id in a running cluster. It asks another member for the list of members, which
- * must match `initialMembers`, and all members for their versions.
+ * Determines this member's id in a running cluster. It finds itself by its peer URLs in the list of
+ * another member, and asks all members of that list for their versions. So `initialMembers` only has
+ * to lead to the cluster; if it does not, `findCallers` gives more URLs.
  * @throws BootstrapError
  */
 export async function joinCluster(
   options: JoinOptions,
   queries: ClusterQueries,
   logger: Logger,
+  findCallers: () => Promise<readonly string[]> = async () => [],
 ): Promise<Joining> {
-  const others = remotePeerUrls(options);
-  const existing = await firstCluster(others, queries, logger);
+  const { initialMembers, name } = options;
+  const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
+  const listed = remotePeerUrls(options);
+  const found = await findLists(listed, ownUrls, queries, logger);
+  if (found.every(({ own }) => own === undefined)) {
+    const callers = (await findCallers()).filter((url) => !listed.includes(url));
+    found.push(...(await findLists(callers, ownUrls, queries, logger)));
+  }
+  const { existing, own } = found.find(isAdded) ?? found.find((each) => each.own) ?? found[0] ?? {};
   if (existing === undefined) {
     throw noClusterInfo('could not retrieve cluster information from the given URLs');
   }
   if (existing.members.length === 0) {
     throw noClusterInfo('failed to get raft cluster member(s) from the given URLs');
   }
-  const names = await matchMembers(existing, options.initialMembers, queries);
-  const own = existing.members.find((member) => names.get(member.id) === options.name);
-  if (own === undefined) throw new BootstrapError(`${options.name} is not in the cluster`);
+  const mismatch = await findMismatch(existing, initialMembers, queries);
+  if (own === undefined) throw new BootstrapError(mismatch ?? `${name} is not in the cluster`);
+  if (mismatch !== undefined) {
+    const text = "--initial-cluster is outdated, so this member takes its cluster's list";
+    logger.warn(text, { reason: mismatch });
+  }
   const identity = { memberId: own.id, clusterId: existing.clusterId };
+  const others = existing.members.flatMap(({ id, peerUrls }) => (id === own.id ? [] : peerUrls));
   await Promise.all([
     ...others.map((url) => refuseIfKnown(url, identity, queries)),
     checkVersions(existing, own.id, queries, logger),
@@ -84,15 +97,27 @@ function remotePeerUrls({ initialMembers, name }: JoinOptions): string[] {
     .sort();
 }
 
-/** Returns the list of members from the first URL that responds. */
-async function firstCluster(
+/** The list of one member, and this one in it. */
+interface FoundList {
+  readonly existing: ListedCluster;
+  readonly own: ListedMember | undefined;
+}
+
+const isAdded = ({ own }: FoundList): boolean => own !== undefined && !hasPublished(own);
+
+/** Asks at one URL after the other, until a list has this member as a new one. Others may be outdated. */
+async function findLists(
   urls: readonly string[],
+  ownUrls: readonly string[],
   queries: ClusterQueries,
   logger: Logger,
-): Promise<ListedCluster | undefined> {
+): Promise<FoundList[]> {
+  const found: FoundList[] = [];
   for (const url of urls) {
     try {
-      return await queries.members(url);
+      const existing = await queries.members(url);
+      found.push({ existing, own: await findByUrls(existing.members, ownUrls, queries) });
+      if (found.some(isAdded)) break;
     } catch (error) {
       logger.warn('failed to get cluster response', {
         address: `${url}/members`,
@@ -100,37 +125,28 @@ async function firstCluster(
       });
     }
   }
-  return undefined;
+  return found;
 }
 
 /** Resolves host names. */
 type Names = Pick<ClusterQueries, 'addressOf'>;
 
-/** Assigns the names from the flags to the members of the running cluster. */
-async function matchMembers(
+/** Why etcd would refuse to join with these flags; undefined if they list exactly the cluster's members. */
+async function findMismatch(
   existing: ListedCluster,
   initialMembers: readonly InitialMember[],
   queries: Names,
-): Promise<Map<bigint, string>> {
-  const problem = (reason: string): BootstrapError => {
-    const shown = existing.members.map((m) => `${formatId(m.id)}=${m.peerUrls.join(',')}`);
-    return new BootstrapError(`error validating peerURLs {${shown.join(' ')}}: ${reason}`);
-  };
-  if (existing.members.length !== initialMembers.length) throw problem('member count is unequal');
-  const names = new Map<bigint, string>();
-  for (const member of existing.members) {
-    const listed = await findAsync(initialMembers, (candidate) =>
-      sameUrls(candidate.peerUrls, member.peerUrls, queries),
-    );
-    if (listed === undefined) {
-      const urls = `[${member.peerUrls.join(' ')}]`;
-      throw problem(
-        `PeerURLs: no match found for existing member (${formatId(member.id)}, ${urls})`,
-      );
-    }
-    names.set(member.id, listed.name);
+): Promise<string | undefined> {
+  const shown = existing.members.map((m) => `${formatId(m.id)}=${m.peerUrls.join(',')}`);
+  const problem = `error validating peerURLs {${shown.join(' ')}}`;
+  if (existing.members.length !== initialMembers.length)
+    return `${problem}: member count is unequal`;
+  for (const { id, peerUrls } of existing.members) {
+    if ((await findByUrls(initialMembers, peerUrls, queries)) !== undefined) continue;
+    const urls = `[${peerUrls.join(' ')}]`;
+    return `${problem}: PeerURLs: no match found for existing member (${formatId(id)}, ${urls})`;
   }
-  return names;
+  return undefined;
 }
 
 /** The member with these peer URLs. Names are resolved only if no text is equal. */

@@ -4,8 +4,10 @@
  * belongs to it. The member stores what it has learned, because a supervisor may restart it at a
  * moment when nobody calls.
  */
+
 import { layoutOf } from '../base/layout.js';
 import { areSameUrls } from '../base/new-addresses.js';
+import { tokenDigest } from '../base/timeline.js';
 import { formatId } from '../membership/index.js';
 import { type Call, parseId } from '../peer/index.js';
 import type { InitialMember, ServerOptions } from '../server/options.js';
@@ -20,6 +22,8 @@ const MAX_FILE_BYTES = 1 << 20;
 
 export interface KnownCluster {
   readonly clusterId: bigint;
+  /** The id of the timeline of the first caller that had one. */
+  readonly timeline?: string | undefined;
   /** The members that have called, named by their ids, and those found in the backup. */
   readonly members: readonly InitialMember[];
 }
@@ -41,7 +45,9 @@ export function withCalls(
   const callers = evidence
     .filter((call) => call.clusterId === clusterId)
     .map(({ from, peerUrls }) => ({ name: formatId(from), peerUrls }));
-  return withMembers(known, clusterId, callers);
+  const cluster = withMembers(known, clusterId, callers);
+  const timeline = evidence.at(-1)?.timeline?.id;
+  return timeline && cluster.timeline === undefined ? { ...cluster, timeline } : cluster;
 }
 
 /**
@@ -60,11 +66,11 @@ export function withMembers(
     )
     .map(({ name, peerUrls }) => ({ name, peerUrls }));
   if (added.length === 0 || same.members.length >= MAX_MEMBERS) return same;
-  return { clusterId, members: [...same.members, ...added] };
+  return { ...same, members: [...same.members, ...added] };
 }
 
 function isEvidence(call: Call, options: ServerOptions): boolean {
-  const { initialMembers, advertisePeerUrls, initialClusterToken } = options;
+  const { initialMembers, initialClusterToken } = options;
   const { clusterId, memberId } = initialClusterOf(options);
   if (call.clusterId === clusterId) {
     // The caller has another member id for this address, so this member was replaced at some time.
@@ -76,20 +82,28 @@ function isEvidence(call: Call, options: ServerOptions): boolean {
     );
   }
   if (call.to === memberId) return true;
-  // A stale DNS entry may send another cluster's calls here. So check that the caller has dialed
-  // our own host name.
-  const isDialed = advertisePeerUrls.some((url) =>
-    url.toLowerCase().endsWith(`//${call.host.toLowerCase()}`),
-  );
   const caller = { id: call.from, peerUrls: call.peerUrls };
-  return isDialed && mayHaveToken(initialClusterToken, call.clusterId, [caller]);
+  const { token = '' } = call.timeline ?? {};
+  const isStored = token === '' ? undefined : token === tokenDigest(initialClusterToken);
+  return (
+    isDialed(call, options) && mayHaveToken(initialClusterToken, isStored, call.clusterId, [caller])
+  );
 }
 
+/** Whether the caller has dialed our own host name. A stale DNS entry may send another cluster's calls here. */
+export const isDialed = ({ host }: Call, { advertisePeerUrls }: ServerOptions): boolean =>
+  advertisePeerUrls.some((url) => url.toLowerCase().endsWith(`//${host.toLowerCase()}`));
+
 export function rememberCluster(
-  { clusterId, members }: KnownCluster,
+  { clusterId, timeline, members }: KnownCluster,
   { options, disk }: Dependencies,
 ): Promise<void> {
-  const json = { token: options.initialClusterToken, cluster: formatId(clusterId), members };
+  const json = {
+    token: options.initialClusterToken,
+    cluster: formatId(clusterId),
+    timeline,
+    members,
+  };
   return writeSmallFile(disk, layoutOf(options.dataDir).knownClusterFile, JSON.stringify(json));
 }
 
@@ -114,7 +128,10 @@ export async function recallCluster({
       peerUrls: peerUrls.map(String),
     }));
     if (clusterId === undefined) return unreadable;
-    return json.token === options.initialClusterToken ? { clusterId, members } : undefined;
+    const timeline = typeof json.timeline === 'string' ? json.timeline : undefined;
+    return json.token === options.initialClusterToken
+      ? { clusterId, timeline, members }
+      : undefined;
   } catch {
     return unreadable;
   }

@@ -17,8 +17,10 @@ import { addressesAfter, isMove, type MemberAddress } from '../server/state/log-
 import type { Start } from './context.js';
 import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
 import { entriesUpTo } from './force-new-cluster.js';
-import { compareAge, identify, landmarksOf } from './identity.js';
+import { identify } from './identity.js';
 import { findByUrls } from './join.js';
+import { compareAge, landmarksOf } from './landmarks.js';
+import { timelineReport } from './own-timeline.js';
 import { standingOf } from './raft-log.js';
 
 /** A machine that is switched off delays the start by this long. */
@@ -58,7 +60,7 @@ export function standingWithMove(
   isUnderWay: boolean,
 ): Standing {
   const standing = withMove(standingOf(data.log, options), options, data.log.memberId, isUnderWay);
-  return { ...standing, landmarks: landmarksOf(data) };
+  return { ...standing, ...timelineReport(data), landmarks: landmarksOf(data) };
 }
 
 function withMove(

@@ -6,17 +6,24 @@ import { BootstrapError, DataDirectoryError } from '../server/errors.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase, tryToWriteMarker } from '../server/member-marker.js';
 import type { ServerOptions, StartActivity } from '../server/options.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
 import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
+import { forceSettingsOf } from './force-token.js';
 import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspect.js';
 import { type Plan, type PlanKind, planStart } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
+import { TimelineFile } from './timeline-file.js';
 
 /** The others may be starting at the same time, so shorter waits are not logged. */
 const REPORT_WAIT_AFTER_MS = 3000;
 const REPORT_AGAIN_MS = 60_000;
+
+export interface OpenedMember extends MemberData {
+  readonly timelineFile: TimelineFile;
+}
 
 /**
  * Opens the data of a member, and waits for others as long as that takes. If it throws, nothing is
@@ -26,14 +33,14 @@ const REPORT_AGAIN_MS = 60_000;
 export async function openMemberData(
   options: ServerOptions,
   dependencies: MemberDataDependencies,
-): Promise<MemberData> {
+): Promise<OpenedMember> {
   const start = beginStart(options, dependencies);
   const report = planReporter(start);
   try {
     for (;;) {
       show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
       const directory = await inspect(start);
-      let data: MemberData | undefined;
+      let data: OpenedMember | undefined;
       try {
         data = await follow(directory, start, report);
         if (data !== undefined) return data;
@@ -54,7 +61,7 @@ async function follow(
   directory: Inspected,
   start: Start,
   report: (plan: Plan, reason: string) => void,
-): Promise<MemberData | undefined> {
+): Promise<OpenedMember | undefined> {
   const survey = new Survey(directory, start);
   const backup = start.flags.hasRestoreUrl || start.flags.hasBackupUrl ? ' and the backup' : '';
   show(start, { text: `it asks the other members${backup}`, waitsForMembers: false });
@@ -64,6 +71,12 @@ async function follow(
     const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
     show(start, activityOf(plan, surroundings, directory.kind !== 'blank'));
+    if (plan.endsForce)
+      await writeSmallFile(
+        start.disk,
+        start.layout.forceRefusedMark,
+        forceSettingsOf(start.options),
+      );
     if (plan.kind === 'refuse') {
       const Refusal = 'backend' in directory ? BootstrapError : DataDirectoryError;
       throw new Refusal(reason, 'damage' in directory ? { cause: directory.damage } : {});
@@ -97,7 +110,7 @@ function planReporter({ clock, logger, startedMs }: Start): (plan: Plan, reason:
 }
 
 /** The last step of every start: tidies up, and hands the open files to the member. */
-async function finishOpening(files: OpenFiles, start: Start): Promise<MemberData> {
+async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMember> {
   const { options, layout, disk, logger, repairs, snapshotter, metrics, staging } = start;
   const { snapDirectory, walDirectory } = layout;
   const { log, state } = files;
@@ -114,6 +127,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<MemberData
       disk,
       logger: logger.child('server/migration'),
     });
+    const timelineFile = await TimelineFile.open(files, start);
     files.passOnFailures();
     if (repairs !== undefined) {
       repairs.isUnderWay = false;
@@ -129,6 +143,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<MemberData
       walDirectory,
       disk,
       etcdRollback,
+      timelineFile,
     };
   } catch (error) {
     await log.wal.close().catch(() => {});

@@ -64,10 +64,14 @@ export interface Plan {
   readonly origin?: string;
   /** Whether clients may see the reason before anybody can log in. */
   readonly isPublic?: boolean;
+  /** The cluster goes on without this member, so its present settings must never force it. */
+  readonly endsForce?: boolean;
 }
 
 /** A start gives up when this many repairs have each left a damaged store. */
 const MAX_REPAIRS = 3;
+export const EXISTING_BLOCKS_RESTORE =
+  'a member with --initial-cluster-state=existing takes no part in --initial-restore-url: if all have lost their data, remove that setting';
 const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
 
 function refuse(reason: string, ...remedies: Remedy[]): Plan {
@@ -285,24 +289,35 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
     const reason = `this member has data${directory.forceOnce === 'outdated' ? remark : ''}`;
     return { kind: 'restart', reason };
   }
-  const alive = peers.filter(({ stage }) => stage !== 'silent').length;
+  // Voters that wait for the entries of a learner are no quorum, since it cannot lead.
+  const alive = peers.filter(
+    ({ stage, isHeldBack }) => stage !== 'silent' && (directory.isVoter || !isHeldBack),
+  ).length;
   const own = Number(directory.isVoter);
   const count = `${alive} of the ${peers.length} other members answer with this cluster's data`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
-    return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
+    if (!directory.isForceEnded)
+      return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
+    const reason =
+      'this member is not forced, because its cluster went on when it was last started with the same setting. ' +
+      `If the others are lost for good, set --force-new-cluster-once=${directory.forceToken}`;
+    return { kind: 'restart', reason, isAlarming: true };
   }
+  const goesOn = 2 * alive > peers.length + own || peers.some(({ isAhead }) => isAhead);
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;
   if (flags.isForced) {
-    return refuse(
+    const refusal = refuse(
       `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
         'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
     );
+    return { ...refusal, endsForce: goesOn || successor !== undefined };
   }
   const reason = `${lives}: --force-new-cluster-once has no effect`;
-  return { kind: 'restart', reason, isAlarming: true };
+  // Beside a successor, the running member stores the token with its removal.
+  return { kind: 'restart', reason, isAlarming: true, endsForce: goesOn && !successor };
 }
 
 /** Tries the sources of a repair, the cheapest first. */
@@ -361,8 +376,9 @@ function planWithoutData(
     const failure = progress.failures.rejoin;
     if (!failure)
       return { kind: 'rejoin', reason: 'this member has no data, but its cluster is running' };
+    const remark = flags.isExisting && flags.hasRestoreUrl ? `; ${EXISTING_BLOCKS_RESTORE}` : '';
     return waitForMembers(
-      `this member has no data, and cannot join its cluster yet: ${failure.text}`,
+      `this member has no data, and cannot join its cluster yet: ${failure.text}${remark}`,
       'force',
       ...(flags.isExisting || !surroundings.knownClusterIds?.length
         ? []
@@ -455,8 +471,10 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
     return { kind: allowsEmpty ? 'offer-empty' : 'restore', reason: 'no member has data' };
   }
   if (lead === undefined || lead.origin === '' || lead.origin === prepared) {
+    const joiners = behind.filter(({ onlyJoins }) => onlyJoins).map(({ name }) => name);
+    const remark = `; if all have lost their data, remove --initial-cluster-state=existing on ${joiners.join(', ')}`;
     return waitForMembers(
-      `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data`,
+      `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data${joiners.length > 0 ? remark : ''}`,
     );
   }
   const { name } = lead;

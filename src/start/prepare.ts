@@ -1,5 +1,6 @@
 /** Carries out a plan. After a crash at any step, the next start comes to a plan that completes it. */
 
+import { EMPTY_REVISION } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import { invariant } from '../base/invariant.js';
 import { layoutOf } from '../base/layout.js';
@@ -16,14 +17,16 @@ import { announceOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
-import { beginRestoredTimeline, distantTerm, jumpToTerm } from './identity.js';
 import { enableInitialAuth } from './initial-auth.js';
 import { closeDirectory, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
+import { isDialed } from './known-cluster.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
-import type { Plan } from './plan.js';
+import { beginRestoredTimeline, dropInheritedTimeline } from './own-timeline.js';
+import { EXISTING_BLOCKS_RESTORE, type Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
+import { distantTerm, jumpToTerm } from './term-jump.js';
 
 /**
  * Initial members usually agree quickly, so the first pauses are short. They grow, because each
@@ -31,6 +34,8 @@ import { rejoin } from './rejoin.js';
  */
 const BOOTSTRAP_PAUSES = { firstMs: 25, longestMs: 500 };
 const REPAIR_PAUSES = { firstMs: 250, longestMs: 10_000 };
+/** A cluster dials each of its members ten times a second. */
+const MIN_LISTEN_MS = 500;
 
 export type Prepared = OpenFiles | 'ask again' | 'inspect again';
 
@@ -57,8 +62,13 @@ export async function prepare(
   }
   invariant(directory.kind === 'whole', 'an unusable directory is refused');
   await resumeLog(directory, start);
-  if (directory.isRestored) await beginRestoredTimeline(directory);
-  const { cluster } = directory.state;
+  const { cluster, store } = directory.state;
+  if (directory.isRestored) await beginRestoredTimeline(directory, store.revision > EMPTY_REVISION);
+  else dropInheritedTimeline(directory);
+  // The steps below write to the WAL, whose time shows the last write of a client until then.
+  await directory.timelineFile.save();
+  if (!plan.endsForce && !directory.isForceEnded)
+    await start.disk.removeTree(layout.forceRefusedMark);
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
     cluster.destination = listedDestination(directory, staying);
@@ -100,11 +110,10 @@ async function prepareBlank(
   surroundings: Surroundings,
   start: Start,
 ): Promise<Prepared> {
-  const { options, layout, disk, restorer, queries, logger, progress } = start;
+  const { options, layout, disk, restorer, progress } = start;
   if (kind === 'found')
     return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
-  if (kind === 'join')
-    return await beginMember(await joinCluster(options, queries, logger), 'joins', opened, start);
+  if (kind === 'join') return await beginMember(await joinByAny(start), 'joins', opened, start);
   if (kind === 'found-restored' || kind === 'found-closed') {
     await opened.backend.close();
     await takeRestored(start);
@@ -149,6 +158,26 @@ async function beginMember(
   }
 }
 
+/** The members of the flags may all be gone. Then those that dial this member show where its cluster is. */
+async function joinByAny(start: Start): Promise<Joining> {
+  const { options, flags, queries, logger, scope, announcer } = start;
+  const findCallers = async (): Promise<string[]> => {
+    if (announcer === undefined) return [];
+    announceOrigin('', start);
+    await scope.sleep(Math.max(options.listenForCallsMs ?? 0, MIN_LISTEN_MS));
+    return callerUrls(start);
+  };
+  try {
+    return await joinCluster(options, queries, logger, findCallers);
+  } catch (error) {
+    if (!(error instanceof BootstrapError) || !flags.hasRestoreUrl) throw error;
+    throw new BootstrapError(`${error.message}; ${EXISTING_BLOCKS_RESTORE}`, { cause: error });
+  }
+}
+
+const callerUrls = ({ announcer, options }: Start): string[] =>
+  (announcer?.calls ?? []).flatMap((call) => (isDialed(call, options) ? call.peerUrls : []));
+
 /**
  * Asks the other members to admit this one, starting with one that is known to run. Undefined if
  * none can do so now.
@@ -159,8 +188,9 @@ async function rejoinByAny(
 ): Promise<Joining | undefined> {
   const { options, progress } = start;
   const others = [...peers, ...options.initialMembers.filter(({ name }) => name !== options.name)];
+  const callers = start.flags.isExisting ? callerUrls(start) : [];
   const problems: string[] = [];
-  for (const url of new Set(others.flatMap(({ peerUrls }) => peerUrls))) {
+  for (const url of new Set([...others.flatMap(({ peerUrls }) => peerUrls), ...callers])) {
     try {
       return await rejoin(url, { ...options, hasSeenBootstrap, knownClusterIds }, start);
     } catch (error) {

@@ -63,7 +63,7 @@ export async function rejoin(
       name: id === added.id ? name : formatId(id),
       peerUrls,
     }));
-    const joining = hasListOfAdd ? options : { ...options, initialMembers: listOfCluster };
+    const joining = { ...options, initialMembers: listOfCluster };
     if (await checkUnused(url, members, added, queries).catch(() => true))
       return await joinCluster(joining, queries, logger);
   }

@@ -19,7 +19,8 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import { DATABASE } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
-import { decodeMember, formatId } from '../membership/index.js';
+import { parseTimeline, type Timeline as TimelineRecord } from '../base/timeline.js';
+import { decodeMember, formatId, TIMELINE_KEY } from '../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../proto/generated/membershippb.js';
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { type Entry, EntryType } from '../raft/index.js';
@@ -30,12 +31,13 @@ import {
   isForcedRemoval,
   type MemberAddress,
 } from '../server/state/log-membership.js';
+import { timelineOfEntry } from '../server/state/timeline-entry.js';
 import { Bucket } from '../storage/backend/index.js';
 import { BoltFile } from '../storage/bolt/index.js';
 import type { Disk } from '../storage/disk.js';
 import { makeDurableDirectory } from '../storage/make-directory.js';
 import { writeBlocks } from '../storage/write-blocks.js';
-import { mayHaveToken } from './identity.js';
+import { isTokenOf, mayHaveToken } from './identity.js';
 
 /** The search downloads one full backup for each timeline, so it looks only at the newest ones. */
 const MAX_SEARCHED_CLUSTERS = 8;
@@ -48,6 +50,11 @@ export type AddressOptions = InitialClusterOptions &
   Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
 
 type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
+
+interface SavedState {
+  readonly members: SavedMember[];
+  readonly record?: TimelineRecord | undefined;
+}
 
 interface Dependencies {
   readonly disk: Disk;
@@ -105,18 +112,24 @@ export async function findSavedCluster(
         history: timeline.name,
       });
       // Another cluster's files may have another key.
-      const members = await membersAtEnd(
+      const { members, record } = await stateAtEnd(
         storage,
         timeline,
         scratchDirectory,
         dependencies,
         true,
-      ).catch((error: unknown) => {
+      ).catch((error: unknown): SavedState => {
         if (!(error instanceof WrongKeyError)) throw error;
-        return [];
+        return { members: [] };
       });
       if (isRestored && members.some(hasPublishedHere)) return cluster;
-      const isOfToken = mayHaveToken(options.initialClusterToken, BigInt(`0x${cluster}`), members);
+      const token = options.initialClusterToken;
+      const isOfToken = mayHaveToken(
+        token,
+        isTokenOf(record, token),
+        BigInt(`0x${cluster}`),
+        members,
+      );
       if (isOfToken && members.some(isHere)) return cluster;
     }
   }
@@ -145,7 +158,7 @@ export async function readSavedCluster(
     newest,
     restored ?? timelines.findLast(({ fullBackups }) => fullBackups.length > 0) ?? newest,
   ])) {
-    const members = await membersAtEnd(storage, timeline, scratchDirectory, dependencies);
+    const { members } = await stateAtEnd(storage, timeline, scratchDirectory, dependencies);
     for (const { name, peerUrls } of members) {
       // Skip a single member at the default URL: it cannot be reached, and may be this one.
       if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
@@ -156,17 +169,18 @@ export async function readSavedCluster(
 }
 
 /**
- * The members at the end of a timeline. Damaged files are skipped here; a restore that needs one
+ * The members and the record at the end of a timeline. Damaged files are skipped here; a restore that needs one
  * reports it.
  */
-async function membersAtEnd(
+async function stateAtEnd(
   storage: BackupStorage,
   timeline: Timeline,
   scratchDirectory: string,
   dependencies: Dependencies,
   keepsLost = false,
-): Promise<SavedMember[]> {
+): Promise<SavedState> {
   let members: SavedMember[] = [];
+  let record: TimelineRecord | undefined;
   let fullIndex = 0;
   let damage: unknown;
   const skip = (error: unknown): undefined => {
@@ -174,11 +188,9 @@ async function membersAtEnd(
     damage ??= error;
   };
   for (const full of timeline.fullBackups.toReversed()) {
-    const read = await membersOfFullBackup(storage, full, scratchDirectory, dependencies).catch(
-      skip,
-    );
+    const read = await stateOfFullBackup(storage, full, scratchDirectory, dependencies).catch(skip);
     if (read === undefined) continue;
-    [members, fullIndex] = [read, full.index];
+    [members, record, fullIndex] = [read.members, read.record, full.index];
     break;
   }
   for (const segment of timeline.segments) {
@@ -187,12 +199,13 @@ async function membersAtEnd(
     const entries =
       content?.entries.filter((entry) => !(keepsLost && isForcedRemoval(entry))) ?? [];
     members = membersAfter(members, entries);
+    record = entries.flatMap((entry) => timelineOfEntry(entry) ?? []).at(-1) ?? record;
   }
   if (damage !== undefined) {
     const fields = { error: errorText(damage) };
     dependencies.logger.warn('cannot read which members a file of the backup names', fields);
   }
-  return members;
+  return { members, record };
 }
 
 function membersAfter(before: readonly SavedMember[], entries: readonly Entry[]): SavedMember[] {
@@ -215,12 +228,12 @@ function membersAfter(before: readonly SavedMember[], entries: readonly Entry[])
   }));
 }
 
-async function membersOfFullBackup(
+async function stateOfFullBackup(
   storage: BackupStorage,
   full: BackupFile,
   scratchDirectory: string,
   { disk }: Dependencies,
-): Promise<SavedMember[]> {
+): Promise<SavedState> {
   await makeDurableDirectory(scratchDirectory, disk);
   const file = await disk.open(join(scratchDirectory, DATABASE), 'create');
   try {
@@ -230,7 +243,12 @@ async function membersOfFullBackup(
     for await (const batch of buckets.find(({ name }) => name === Bucket.members)?.scan() ?? []) {
       for (const [, value] of batch) members.push(decodeMember(value.toString()));
     }
-    return members;
+    let record: TimelineRecord | undefined;
+    for await (const batch of buckets.find(({ name }) => name === Bucket.cluster)?.scan() ?? []) {
+      for (const [key, value] of batch)
+        if (key.equals(TIMELINE_KEY)) record = parseTimeline(JSON.parse(value.toString()));
+    }
+    return { members, record };
   } finally {
     await file.close();
     await disk.removeTree(scratchDirectory);

@@ -4,11 +4,15 @@ import { ClusterSearch } from './cluster-search.js';
 import type { Start } from './context.js';
 import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
 import { findClusterWithout } from './former-member.js';
-import { hasTakenOver, identify, type OwnData } from './identity.js';
+import { identify } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
+import { lacksEntry } from './landmarks.js';
+import { meet } from './meeting.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
+import type { Answer } from './peer-timelines.js';
 import { isAskedToForce, isBeyondSize, mayReplaceItself } from './plan.js';
+import { otherSideOf, ownSideOf } from './timeline-judge.js';
 
 /**
  * Asks peers, backup and witness, but only the questions that the plan for this directory needs.
@@ -98,13 +102,24 @@ export class Survey {
    * Asks the other voters. One on another timeline counts as silent, because it cannot be part of
    * this member's quorum.
    */
-  async #askVoters(voters: readonly InitialMember[], data: OwnData): Promise<PeerFacts[]> {
-    const { queries, options } = this.#start;
+  async #askVoters(
+    voters: readonly InitialMember[],
+    data: Inspected & { kind: 'whole' },
+  ): Promise<PeerFacts[]> {
+    const { queries, options, clock } = this.#start;
+    const askedUnixMs = clock.unixMs();
     const answers = await Promise.all(
       voters.map(({ peerUrls }) =>
         Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
       ),
     );
+    const own = ownSideOf(data, options, data.timelineFile.lastWriteUnixMs);
+    const hasTakenOver = (answer: Answer, voter: InitialMember): boolean => {
+      const other = otherSideOf(answer, voter);
+      if (!other.hasLeader || answer.relation === 'no-data') return false;
+      if (answer.relation === 'same') return other.contact === 'removed-us';
+      return meet(own, other, clock.unixMs()) === 'yield';
+    };
     // A leader's answer has more evidence than a follower's. If the leader is on another timeline,
     // so are the members that have a leader now.
     const isLedAway = answers.some(
@@ -120,9 +135,11 @@ export class Survey {
         stage: isAlive ? 'running' : 'silent',
         origin: '',
         problem: '',
+        isAhead: isAlive && lacksEntry(data, answer.standing.landmarks?.at(-1)),
+        isHeldBack: answer?.standing.history?.isHeldBack === true,
         hasTakenOver:
           answer !== undefined &&
-          hasTakenOver(answer, voter.peerUrls, options.initialClusterToken, data),
+          hasTakenOver({ ...answer, askedUnixMs, answeredUnixMs: clock.unixMs() }, voter),
       };
     });
   }

@@ -30,6 +30,7 @@ function createCluster(members: readonly Member[], settings: ClusterSettings = {
       putRemovedMember: (key, value) => removedBucket.set(key.toString(), value.toString()),
       putVersion() {},
       putSize() {},
+      putTimeline() {},
       putStorageVersion() {},
       deleteStorageVersion() {},
     },

@@ -13,6 +13,7 @@ export function unsavedCluster(
       deleteMember: nowhere,
       putRemovedMember: nowhere,
       putSize: nowhere,
+      putTimeline: nowhere,
       putVersion: nowhere,
       putStorageVersion: nowhere,
       deleteStorageVersion: nowhere,

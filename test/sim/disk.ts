@@ -187,7 +187,7 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
     if (disk.isOutOfHandles) throw systemError('EMFILE', path);
     if (mode === 'create') {
       const file = new SimFile();
-      file.createdUnixMs = this.#life.unixMs();
+      file.writtenUnixMs = this.#life.unixMs();
       await this.change(dirname(path), (entries) => entries.set(basename(path), file));
     }
     return new ProcessFile(disk.file(path), disk, this.#life);
@@ -222,6 +222,7 @@ class ProcessFile implements DiskFile {
   }
 
   write(bytes: Uint8Array, sizeBytes: number, position: number, done: DiskCallback): void {
+    this.#file.writtenUnixMs = this.#life.unixMs();
     this.#later(done, () => this.#file.write(bytes.subarray(0, sizeBytes), position));
   }
 
@@ -231,6 +232,7 @@ class ProcessFile implements DiskFile {
 
   writeThrough(bytes: Uint8Array, sizeBytes: number, position: number, done: DiskCallback): void {
     const written = bytes.subarray(0, sizeBytes);
+    this.#file.writtenUnixMs = this.#life.unixMs();
     // The kernel has it then, and the disk not yet: power that is lost now tears it.
     const interrupted = (): void => this.#file.write(written, position);
     this.#later(done, () => this.#file.writeThrough(written, position), interrupted);

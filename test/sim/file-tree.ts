@@ -49,10 +49,9 @@ export abstract class TreeDisk {
     return this.tree.file(path).sizeBytes;
   }
 
-  /** Later writes do not count. */
   async writtenUnixMs(path: string): Promise<number | undefined> {
     const node = this.tree.find(path);
-    return node?.kind === 'file' ? node.createdUnixMs : undefined;
+    return node?.kind === 'file' ? node.writtenUnixMs : undefined;
   }
 
   async isLocked(): Promise<boolean> {

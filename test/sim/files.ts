@@ -14,7 +14,7 @@ export function systemError(code: string, path: string): Error {
 /** A file of pages; those that nothing was written to hold zeros and take no memory. */
 export class SimFile {
   readonly kind = 'file';
-  createdUnixMs: number | undefined;
+  writtenUnixMs: number | undefined;
   #pages = new Map<number, Buffer>();
   /** Pages as they are on disk, where that is not what they hold. */
   #unsynced = new Map<number, Buffer | undefined>();
@@ -103,7 +103,7 @@ export class SimFile {
 
   copy(): SimFile {
     const copy = new SimFile();
-    copy.createdUnixMs = this.createdUnixMs;
+    copy.writtenUnixMs = this.writtenUnixMs;
     for (const [page, held] of this.#pages) copy.#pages.set(page, Buffer.from(held));
     copy.#sizeBytes = this.#sizeBytes;
     copy.sync();

@@ -215,6 +215,8 @@ interface KnownPeer {
   readonly host: string;
   readonly isMember: boolean;
   activeSinceMs: number | undefined;
+  /** The transport whose stream is open. Its headers came once, when it was opened. */
+  streaming?: SimTransport | undefined;
 }
 
 /** Raft's messages in the form they have on the wire, without the wire. */
@@ -282,7 +284,11 @@ class SimTransport implements RaftTransport {
   receive(bytes: Buffer, from: NodeId, sender: SimTransport): void {
     if (this.#isStopped || sender.#options.clusterId !== this.#options.clusterId) return;
     if (this.#handlers.isRemoved(from)) {
-      sender.#life.later(0, () => sender.#handlers.removedFromCluster(this.#options.memberId));
+      const label = this.#handlers.label?.();
+      sender.#life.later(0, () => {
+        sender.#handlers.introduced?.(this.#options.memberId, label, []);
+        sender.#handlers.removedFromCluster(this.#options.memberId);
+      });
       return;
     }
     const message = decodeMessage(bytes);
@@ -291,7 +297,17 @@ class SimTransport implements RaftTransport {
     const { memberId, peerUrls } = sender.#options;
     if (sender.#peers.get(message.to)?.isMember) this.#callers.set(memberId, sender.#host);
     if (!this.#peers.has(memberId)) this.addRemote(memberId, peerUrls);
+    this.#hearHeaders(sender);
     this.#handlers.receive([message]);
+  }
+
+  /** Without a stream, each message is posted with headers of its own. */
+  #hearHeaders(sender: SimTransport): void {
+    const { memberId, peerUrls } = sender.#options;
+    const peer = this.#peers.get(memberId);
+    if (peer?.streaming === sender) return;
+    if (peer?.isMember) peer.streaming = sender;
+    this.#handlers.introduced?.(memberId, sender.#handlers.label?.(), peerUrls);
   }
 
   sendSnapshot(snapshot: OutgoingSnapshot): void {
@@ -312,6 +328,7 @@ class SimTransport implements RaftTransport {
     const target = this.#reached(peer);
     const { transport } = target;
     if (transport === undefined || transport.#isStopped) throw new PeerRequestError('stopped');
+    transport.#hearHeaders(this);
     const taken = transport.#take(decodeMessage(bytes), pieces, () => this.#pass(peer, target));
     await Promise.race([taken, endOf(target.life)]);
   }
@@ -394,16 +411,28 @@ class SimTransport implements RaftTransport {
       const isReached = target?.transport !== undefined;
       if (!isReached && peer.isMember && target?.handler && !target.life.isHeld)
         this.#call(id, peer, target.handler);
+      this.#dial(id, peer, target?.life.isHeld ? peer.streaming : target?.transport);
       if (!isReached) peer.activeSinceMs = undefined;
       else peer.activeSinceMs ??= this.#life.nowMs();
       if (this.#network.refuses(this.#host, peer.host)) this.#handlers.connectionRefused?.(id);
     }
   }
 
+  /** A member of another cluster, or one that does not list this one, refuses each attempt with its headers. */
+  #dial(id: NodeId, peer: KnownPeer, target: SimTransport | undefined): void {
+    if (!peer.isMember || target === peer.streaming) return;
+    peer.streaming = undefined;
+    if (target === undefined || target.#isStopped) return;
+    const { clusterId, memberId } = this.#options;
+    const isListed = target.#peers.get(memberId)?.isMember === true;
+    if (isListed && target.#options.clusterId === clusterId) peer.streaming = target;
+    this.#handlers.introduced?.(id, target.#handlers.label?.(), []);
+  }
+
   /** Asks a member that has no transport yet for a stream, which it refuses. */
   #call(id: NodeId, { host }: KnownPeer, handler: RequestListener): void {
     const headers = {
-      ...introduction(toSettings(this.#options)),
+      ...introduction(toSettings(this.#options), this.#handlers.label?.()),
       'X-Raft-To': id.toString(16),
       Host: `${host}:2380`,
     };

@@ -12,7 +12,6 @@ import {
   TxnRequest,
 } from '../../proto/generated/etcdserverpb.js';
 import {
-  ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
   DowngradeInfoSetRequest,
 } from '../../proto/generated/membershippb.js';
@@ -97,7 +96,7 @@ export function decide(
     case RequestKind.clusterVersionSet:
       return decideClusterVersion(context, ClusterVersionSetRequest.decode(body).ver);
     case RequestKind.clusterMemberAttrSet:
-      return decideMemberAttributes(context, ClusterMemberAttrSetRequest.decode(body));
+      return decideMemberAttributes(context, body);
     case RequestKind.downgradeInfoSet:
       return decideDowngradeInfo(context, DowngradeInfoSetRequest.decode(body));
     case RequestKind.downgradeVersionTest:

@@ -18,6 +18,7 @@ import {
   type NodeId,
   type RawNode,
 } from '../../raft/index.js';
+import { isForcedRemoval } from '../state/log-membership.js';
 import { MalformedConfChangeError, toMembershipChange } from './conf-changes.js';
 import { learnerLimit } from './learner-limit.js';
 
@@ -113,7 +114,10 @@ export class ConfChangeApplier {
     return this.#outcome(confChange.id, null, change);
   }
 
-  #completed(change: MembershipChange, { index, term }: Entry): MembershipChange {
+  #completed(change: MembershipChange, entry: Entry): MembershipChange {
+    const { index, term } = entry;
+    if (change.kind === 'remove' && isForcedRemoval(entry))
+      return { ...change, forcedIndex: index };
     if (change.kind === 'move' || (change.kind === 'update' && change.clusterSize !== undefined))
       return { ...change, entry: { index, term } };
     if (change.kind === 'witness' && change.witness.epoch !== 0) {

@@ -1,16 +1,19 @@
 import { eventFields } from '../../base/log-events.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
+import type { Timeline } from '../../base/timeline.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
 import type { ProposalCallback, Proposals } from '../replication/proposals.js';
 import { supports } from '../state/releases.js';
+import { withTimeline } from '../state/timeline-entry.js';
 
+const KIND = RequestKind.clusterMemberAttrSet;
 /** Delay before the member tries again to publish its name. */
 const RETRY_MS = 500;
-/** How often to check whether a move is over. */
-const MOVE_CHECK_MS = 50;
+/** How often to check whether the member may publish. */
+const CHECK_MS = 50;
 
 export interface PublisherOptions {
   readonly memberId: bigint;
@@ -23,7 +26,12 @@ export interface PublisherDependencies {
   readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'version' | 'onMoved'> & Partial<Pick<Cluster, 'destination'>>;
-  readonly proposals: Pick<Proposals, 'submit' | 'submitInBothForms'>;
+  readonly proposals: Pick<
+    Proposals,
+    'submit' | 'submitInBothForms' | 'proposeAsLeader' | 'proposeAsLeaderInBothForms'
+  >;
+  /** Whether the member's data is restored, and has no entry of a leader yet. */
+  readonly isJustRestored?: () => boolean;
 }
 
 /** Publishes this member's name and client URLs to the cluster. The member serves clients only after that. */
@@ -63,20 +71,18 @@ export class Publisher {
 
   /** Repeats the proposal until it is applied: it waits for a leader, and can be lost if the leader changes. */
   start(): void {
-    const { memberId, clusterId, name, clientUrls } = this.#options;
-    const { scope, cluster, logger, proposals } = this.#dependencies;
+    const { memberId, clusterId } = this.#options;
+    const { scope, cluster, logger, proposals, isJustRestored } = this.#dependencies;
     if (scope.isClosed) return;
     this.#isPublishing = true;
-    // The move replaces the client URLs that were published before it.
-    if (cluster.destination !== undefined) {
-      scope.setTimeout(() => this.start(), MOVE_CHECK_MS);
+    // The move replaces the client URLs that were published before it. And a member that has just
+    // been restored recognizes its cluster by the fact that it has never published there.
+    if (cluster.destination !== undefined || isJustRestored?.()) {
+      scope.setTimeout(() => this.start(), CHECK_MS);
       return;
     }
     cluster.onMoved = () => this.#repeat();
-    const body = ClusterMemberAttrSetRequest.encode({
-      memberId,
-      memberAttributes: { name, clientUrls: [...clientUrls] },
-    });
+    const body = this.#request();
     const answered: ProposalCallback = (error) => {
       if (error === null) {
         logger.info('published local member to cluster through raft', {
@@ -95,9 +101,25 @@ export class Publisher {
       // Never retry at once: a refusal is reported within the call, and would be repeated.
       scope.setTimeout(() => this.start(), RETRY_MS);
     };
-    const kind = RequestKind.clusterMemberAttrSet;
-    const isKnownToAll = supports(cluster.version, 'clusterRequests') === true;
-    if (isKnownToAll) proposals.submit(kind, body, NOBODY, answered);
-    else proposals.submitInBothForms(kind, body, NOBODY, answered);
+    if (this.#isKnownToAll) proposals.submit(KIND, body, NOBODY, answered);
+    else proposals.submitInBothForms(KIND, body, NOBODY, answered);
+  }
+
+  /** Proposes the record of a timeline, if this member leads. It reports no result. */
+  proposeTimeline(timeline: Timeline): void {
+    const { proposals } = this.#dependencies;
+    const body = withTimeline(this.#request(), timeline);
+    if (this.#isKnownToAll) proposals.proposeAsLeader(KIND, [body], NOBODY);
+    else proposals.proposeAsLeaderInBothForms(KIND, body, NOBODY);
+  }
+
+  get #isKnownToAll(): boolean {
+    return supports(this.#dependencies.cluster.version, 'clusterRequests') === true;
+  }
+
+  #request(): Buffer {
+    const { memberId, name, clientUrls } = this.#options;
+    const memberAttributes = { name, clientUrls: [...clientUrls] };
+    return ClusterMemberAttrSetRequest.encode({ memberId, memberAttributes });
   }
 }

@@ -237,12 +237,24 @@ export class Proposals {
    * leader applies them before it takes over.
    */
   proposeAsLeader(kind: RequestKind, bodies: readonly Uint8Array[], requester: Requester): void {
-    const { ids, driver } = this.#dependencies;
-    if (this.#dependencies.scope.isClosed || !driver.isLeader || bodies.length === 0) return;
-    const encode = (body: Uint8Array): Uint8Array =>
-      encodeInternalRequest(kind, body, ids.prefix, ids.next(), requester);
+    const { ids } = this.#dependencies;
+    this.#proposeAsLeader(
+      bodies.map((body) => encodeInternalRequest(kind, body, ids.prefix, ids.next(), requester)),
+    );
+  }
+
+  /** Like {@link proposeAsLeader}, for a cluster that may have members before 3.5. */
+  proposeAsLeaderInBothForms(kind: KindWithLegacyForm, body: Buffer, requester: Requester): void {
+    const { ids } = this.#dependencies;
+    const id = { idPrefix: ids.prefix, idSuffix: ids.next() };
+    this.#proposeAsLeader([encodeInBothForms({ kind, body, requester, ...id })]);
+  }
+
+  #proposeAsLeader(entries: readonly Uint8Array[]): void {
+    const { scope, driver } = this.#dependencies;
+    if (scope.isClosed || !driver.isLeader || entries.length === 0) return;
     try {
-      driver.propose(bodies.map(encode));
+      driver.propose(entries);
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
     }

@@ -8,7 +8,7 @@ import {
 } from '../../auth/index.js';
 import { backendDirectory } from '../../base/layout.js';
 import { Lessor } from '../../lease/index.js';
-import { Cluster, SIZE_KEY } from '../../membership/index.js';
+import { Cluster, SIZE_KEY, TIMELINE_KEY } from '../../membership/index.js';
 import { MvccStore } from '../../mvcc/index.js';
 import { Backend, Bucket } from '../../storage/backend/index.js';
 import { nodeDisk } from '../../storage/disk.js';
@@ -114,6 +114,7 @@ export async function restoreState(
     putRemovedMember: (key: Buffer, value: Buffer) =>
       backend.put(Bucket.membersRemoved, key, value),
     putSize: (value: Buffer) => backend.put(Bucket.cluster, SIZE_KEY, value),
+    putTimeline: (value: Buffer) => backend.put(Bucket.cluster, TIMELINE_KEY, value),
     putVersion: (version: Buffer) => backend.put(Bucket.cluster, CLUSTER_VERSION_KEY, version),
     putStorageVersion: (version: Buffer) => backend.put(Bucket.meta, STORAGE_VERSION_KEY, version),
     deleteStorageVersion: () => backend.delete(Bucket.meta, STORAGE_VERSION_KEY),
@@ -221,6 +222,7 @@ async function readSmallBuckets(backend: Backend): Promise<RestoreSmall> {
   refuseNewerCluster(version);
   const storageVersion = backend.getSync(Bucket.meta, STORAGE_VERSION_KEY)?.toString();
   const size = backend.getSync(Bucket.cluster, SIZE_KEY);
+  const timeline = backend.getSync(Bucket.cluster, TIMELINE_KEY);
   const downgradeInfo = backend.getSync(Bucket.cluster, DOWNGRADE_KEY);
   const restoredRevision = Number(backend.getSync(Bucket.cluster, RESTORE_KEY)?.toString() ?? 0);
   return ({ cluster, alarms, auth, downgrade }) => {
@@ -228,6 +230,7 @@ async function readSmallBuckets(backend: Backend): Promise<RestoreSmall> {
     for (const [, value] of members) cluster.restoreMember(value);
     for (const [key] of removed) cluster.restoreRemoved(key);
     cluster.restoreSize(size);
+    cluster.restoreTimeline(timeline);
     cluster.restoreVersions(version, storageVersion);
     downgrade.restore(downgradeInfo);
     for (const [key] of raised) alarms.restore(key);

@@ -1,11 +1,14 @@
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
+import { continues, descendsFrom } from '../../base/timeline.js';
+import type { Landmark } from '../../membership/index.js';
 import {
   ClusterQueries,
   fetchState,
   PeerRequestError,
   STATE_REFUSAL,
   STATE_TIMEOUT_MS,
+  type Standing,
   type StateOffer,
 } from '../../peer/index.js';
 import { NO_NODE } from '../../raft/index.js';
@@ -16,7 +19,7 @@ import { promised } from '../../storage/disk.js';
 import { openWal, WalError } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
 import type { PlanFailure } from '../facts.js';
-import { isForeignState, isOfRestore } from '../identity.js';
+import { contradict } from '../landmarks.js';
 import { walParts } from '../raft-log.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
@@ -55,6 +58,8 @@ export async function copyFromPeer(
       const askedMs = start.clock.nowMs();
       try {
         for (const other of await askForOthers(url, log, queries)) urls.add(other);
+        if (isOfOtherTimeline(log, await queries.standing(url)))
+          throw new PeerRequestError('it is on another timeline');
         const offer = await stage(url, slowUrls.has(url), log, { ...start, queries });
         if (offer.index > log.snapshot.index && log.termOf(offer.index) !== offer.term) {
           await fitLog(offer, log, start);
@@ -65,7 +70,7 @@ export async function copyFromPeer(
         if (start.clock.nowMs() - askedMs > STATE_TIMEOUT_MS / 2) slowUrls.add(url);
         const status = error instanceof PeerRequestError ? error.status : undefined;
         // After a restore this is not final: members of the old cluster may know our id as removed.
-        if (status === STATE_REFUSAL.removed && !isOfRestore(log.term))
+        if (status === STATE_REFUSAL.removed && !log.saved?.restoredRevision)
           return { text: 'this member was removed', isFinal: true };
         isFinal &&= FINAL_STATUSES.includes(status);
         problems.push(`${url}: ${errorText(error)}`);
@@ -76,6 +81,23 @@ export async function copyFromPeer(
     forget();
     queries.close();
   }
+}
+
+function isOfOtherTimeline({ saved }: OwnLog, standing: Standing | undefined): boolean {
+  const [ours, theirs] = [saved?.timeline, standing?.timeline ?? undefined];
+  if (ours?.id && theirs?.id)
+    return ours.id !== theirs.id && !continues(ours, theirs.id) && !continues(theirs, ours.id);
+  if (theirs?.id && descendsFrom(ours, theirs.id)) return !continues(ours, theirs.id);
+  if (ours?.id && descendsFrom(theirs, ours.id)) return !continues(theirs, ours.id);
+  const revisions = [saved?.restoredRevision, standing?.history?.restoredRevision];
+  return revisions.every(Boolean) && revisions[0] !== revisions[1];
+}
+
+/** Whether a store that ends with this entry cannot come from the log. */
+function isForeignState(entry: Landmark, log: OwnLog): boolean {
+  const index = Math.min(entry.index, log.committedIndex);
+  const term = log.termOf(index);
+  return term !== undefined && contradict([{ index, term }], [entry]);
 }
 
 async function askForOthers(url: string, log: OwnLog, queries: ClusterQueries): Promise<string[]> {

@@ -12,11 +12,15 @@ import {
   type WalSnapshot,
 } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
-import type { LogSummary } from '../identity.js';
 import { listWithMember } from '../new-addresses.js';
+import { readTimelineFile, type SavedTimeline } from '../timeline-file.js';
 
 /** What a member's WAL shows without its store. */
-export interface OwnLog extends Identity, LogSummary {
+export interface OwnLog extends Identity {
+  /** The copy of its timeline's record, if there is one. */
+  readonly saved: SavedTimeline | undefined;
+  readonly committedIndex: number;
+  termOf(index: number): number | undefined;
   /** The store has to reach this entry. */
   readonly snapshot: WalSnapshot;
   /** The WAL was never truncated, so a normal start rebuilds an empty store from it. */
@@ -66,7 +70,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
   return {
     ...ids,
     snapshot,
-    term: hardState.term,
+    saved: await readTimelineFile({ layout, disk }),
     mayMove: moved !== undefined,
     isShort: (await startingSnapshot(disk, layout.walDirectory, 0)).index === 0,
     // A replay does not track Raft's configuration, so it can only end at a snapshot record that

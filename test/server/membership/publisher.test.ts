@@ -24,7 +24,12 @@ function setUp(version?: string) {
       scope: clock.scope,
       logger: silentLogger,
       cluster,
-      proposals: { submit: keepAs('current'), submitInBothForms: keepAs('both') },
+      proposals: {
+        submit: keepAs('current'),
+        submitInBothForms: keepAs('both'),
+        proposeAsLeader: () => assert.fail(),
+        proposeAsLeaderInBothForms: () => assert.fail(),
+      },
     },
   );
   return { publisher, cluster, clock, proposals, forms: () => proposals.map(({ form }) => form) };

@@ -17,7 +17,7 @@ import {
 } from '../../../src/raft/index.js';
 import { membersAfter } from '../../../src/server/state/log-membership.js';
 import { forceNewCluster } from '../../../src/start/force-new-cluster.js';
-import { MIN_TERM_JUMP } from '../../../src/start/identity.js';
+import { MIN_TERM_JUMP } from '../../../src/start/term-jump.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../../support/directories.js';
 

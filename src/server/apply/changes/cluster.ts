@@ -1,12 +1,14 @@
 /** The effects of requests about the whole cluster: alarms, versions, and members' attributes. */
+
 import type { AlarmRequest } from '../../../proto/generated/etcdserverpb.js';
-import type {
+import {
   ClusterMemberAttrSetRequest,
-  DowngradeInfoSetRequest,
+  type DowngradeInfoSetRequest,
 } from '../../../proto/generated/membershippb.js';
 import type { Alarm } from '../../kv/results.js';
 import { AlarmType } from '../../state/alarms.js';
 import { refuseNewerCluster, storageVersionFor } from '../../state/cluster-version.js';
+import { timelineOfRequest } from '../../state/timeline-entry.js';
 import type { ApplyContext, Change } from '../change.js';
 
 /** A change whose response is only a header. */
@@ -57,12 +59,14 @@ export function decideClusterVersion(context: ApplyContext, version: string): Ch
   });
 }
 
-export function decideMemberAttributes(
-  context: ApplyContext,
-  { memberId, memberAttributes }: ClusterMemberAttrSetRequest,
-): Change {
+export function decideMemberAttributes(context: ApplyContext, body: Uint8Array): Change {
+  const { memberId, memberAttributes } = ClusterMemberAttrSetRequest.decode(body);
   const { name = '', clientUrls = [] } = memberAttributes ?? {};
-  return plainChange(context, () => context.cluster.setAttributes(memberId, name, clientUrls));
+  const timeline = timelineOfRequest(body);
+  return plainChange(context, () => {
+    context.cluster.setAttributes(memberId, name, clientUrls);
+    if (timeline !== undefined) context.cluster.applyTimeline(timeline);
+  });
 }
 
 export function decideDowngradeInfo(

@@ -1,4 +1,5 @@
 import { crc32c } from '../../../base/crc32c.js';
+import { TIMELINE_KEY } from '../../../membership/index.js';
 import { type Backend, BUCKET_NAMES, Bucket } from '../../../storage/backend/index.js';
 
 /** These records differ between members with the same content, so they are excluded from the hash. */
@@ -16,6 +17,8 @@ export async function hashBuckets(backend: Backend): Promise<number> {
       for await (const batch of view.scan(bucket)) {
         for (const [key, value] of batch) {
           if (bucket === Bucket.meta && EXCLUDED_KEYS.some((left) => left.equals(key))) continue;
+          // An etcd or an earlier kvorum of the same cluster lacks it.
+          if (bucket === Bucket.cluster && TIMELINE_KEY.equals(key)) continue;
           hash = crc32c(value, crc32c(key, hash));
         }
       }

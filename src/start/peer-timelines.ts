@@ -1,0 +1,171 @@
+import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
+import type { TimelineLabel } from '../base/timeline.js';
+import { formatId, type Member } from '../membership/index.js';
+import type { ClusterQueries } from '../peer/index.js';
+import type { NodeId } from '../raft/index.js';
+import { appliedPosition } from '../server/raft-node.js';
+import type { MemberAddress } from '../server/state/log-membership.js';
+import { votersOf } from './force-new-cluster.js';
+import { type Identified, identify } from './identity.js';
+import type { OwnData } from './landmarks.js';
+
+/** Anybody can claim to be a member, so only so many that are not listed are remembered, and only so long. */
+const MAX_PEERS = 128;
+const FORGET_MS = 10_000;
+
+export interface Answer extends Identified {
+  /** This member's clock before it asked, and after the answer. */
+  readonly askedUnixMs: number;
+  readonly answeredUnixMs: number;
+}
+
+/** A member of this cluster, or a stranger that has contacted this one. */
+export interface KnownPeer {
+  readonly id: NodeId;
+  /** What it has last said in its headers. Null: it is an etcd or an earlier kvorum. */
+  label?: TimelineLabel | null;
+  /** The URLs that it has named itself. They count only if it is not listed. */
+  peerUrls: readonly string[];
+  heardMs: number;
+  /** Its last answer; undefined if it is silent. */
+  answer?: Answer | undefined;
+  /** It is on another timeline. Only a new answer changes that; silence does not. */
+  isOther: boolean;
+  asking?: Promise<void> | undefined;
+}
+
+export interface PeerTimelinesDependencies {
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly queries: Pick<ClusterQueries, 'standing' | 'members'>;
+  /** Called after each answer. */
+  readonly answered: (peer: KnownPeer, answer: Answer, wasOther: boolean) => void;
+}
+
+/** Asks other members for their timelines, and keeps what they have said. */
+export class PeerTimelines {
+  readonly #data: OwnData;
+  readonly #patienceMs: number;
+  readonly #dependencies: PeerTimelinesDependencies;
+  readonly #known = new Map<NodeId, KnownPeer>();
+  /** The end of the log at the start, and the other voters there. */
+  readonly #logged: { readonly index: number; readonly voters: readonly MemberAddress[] };
+
+  constructor(data: OwnData, patienceMs: number, dependencies: PeerTimelinesDependencies) {
+    this.#data = data;
+    this.#patienceMs = patienceMs;
+    this.#dependencies = dependencies;
+    const { log, state } = data;
+    const { otherVoters } = votersOf(log, appliedPosition(state.backend), state.cluster.members());
+    this.#logged = { index: log.storage.lastIndex(), voters: otherVoters };
+  }
+
+  /**
+   * The other members. The voters come from the log, because after a power failure the store may
+   * lack the last membership changes.
+   */
+  get members(): Member[] {
+    const { cluster, backend } = this.#data.state;
+    const stored = cluster.membersExcept(this.#data.log.memberId);
+    if (backend.consistentIndex >= this.#logged.index) return stored;
+    const voters = this.#logged.voters.map((voter): Member => {
+      const member = { clientUrls: [], ...voter, ...cluster.member(voter.id), isLearner: false };
+      return { ...member, peerUrls: cluster.destination?.urlsOf(member) ?? member.peerUrls };
+    });
+    return [...voters, ...stored.filter(({ id }) => !voters.some((voter) => voter.id === id))];
+  }
+
+  member(id: NodeId): Member | undefined {
+    return this.members.find((member) => member.id === id);
+  }
+
+  get all(): KnownPeer[] {
+    return [...this.#known.values()];
+  }
+
+  find(id: NodeId): KnownPeer | undefined {
+    return this.#known.get(id);
+  }
+
+  /** Like {@link find}, but adds it if necessary. Beyond the limit, a stranger is not remembered. */
+  of(id: NodeId): KnownPeer {
+    const heardMs = this.#dependencies.scope.nowMs();
+    const peer = this.#known.get(id) ?? { id, peerUrls: [], heardMs, isOther: false };
+    if (this.#known.size < MAX_PEERS || this.member(id)) this.#known.set(id, peer);
+    return peer;
+  }
+
+  /** A member that has just joined knows the others only from the list that it has joined with. */
+  urlsOf({ id, peerUrls }: KnownPeer): readonly string[] {
+    const listed = this.member(id) ?? this.#data.log.remotes.find((remote) => remote.id === id);
+    return listed?.peerUrls ?? peerUrls;
+  }
+
+  wasHeardLately({ heardMs }: KnownPeer): boolean {
+    return this.#dependencies.scope.nowMs() - heardMs < FORGET_MS;
+  }
+
+  forgetStrangers(): void {
+    for (const peer of this.#known.values()) {
+      if (!this.wasHeardLately(peer) && !this.member(peer.id)) this.#known.delete(peer.id);
+    }
+  }
+
+  /**
+   * Waits for the answers for one election timeout. Later answers are still used: over a slow
+   * network, a TLS handshake alone may take seconds.
+   */
+  askAll(peers: readonly KnownPeer[]): Promise<void> {
+    const { scope } = this.#dependencies;
+    if (peers.length === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel();
+        forget();
+        resolve();
+      };
+      const cancel = scope.setTimeout(end, this.#patienceMs);
+      const forget = scope.onClose(resolve);
+      void Promise.all(peers.map((peer) => this.#ask(peer))).then(end);
+    });
+  }
+
+  #ask(peer: KnownPeer): Promise<void> {
+    const { queries, scope } = this.#dependencies;
+    const askedUnixMs = scope.unixMs();
+    const ask = (url: string): Promise<Identified> => identify(url, this.#data, queries, peer.id);
+    peer.asking ??= Promise.any(this.urlsOf(peer).map(ask))
+      .catch(() => undefined)
+      .then((identified) => {
+        peer.asking = undefined;
+        peer.answer = identified && { ...identified, askedUnixMs, answeredUnixMs: scope.unixMs() };
+        if (peer.answer !== undefined && !scope.isClosed) this.#learn(peer, peer.answer);
+      });
+    return peer.asking;
+  }
+
+  #learn(peer: KnownPeer, answer: Answer): void {
+    const { logger, answered } = this.#dependencies;
+    const wasOther = peer.isOther;
+    const { relation, standing } = answer;
+    // Data that is restored alone at a member's address has another cluster id.
+    const isRestoredThere =
+      relation === 'other-cluster' &&
+      isAt(answer, this.urlsOf(peer)) &&
+      (standing.timeline?.kind === 'restore' || this.member(peer.id) === undefined);
+    peer.isOther = relation === 'other-timeline' || isRestoredThere;
+    if (peer.isOther && !wasOther) {
+      logger.warn('ignoring a member whose data is from another timeline', {
+        'remote-peer-id': formatId(peer.id),
+        'remote-peer-urls': this.urlsOf(peer),
+        'remote-timeline': standing.timeline?.id,
+      });
+    }
+    answered(peer, answer, wasOther);
+  }
+}
+
+/** Whether the answer is from the member at these URLs. A cached DNS answer may lead to any other. */
+export const isAt = ({ standing }: Identified, peerUrls: readonly string[]): boolean =>
+  standing.history?.peerUrls.some((url) => peerUrls.includes(url)) === true;
