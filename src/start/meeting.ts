@@ -59,6 +59,8 @@ export function meet(own: OwnSide, other: OtherSide, nowUnixMs: number): Verdict
     const isYounger = (own.timeline?.kind ?? 'upgrade') !== 'upgrade';
     return contact === 'removed-us' && !isYounger ? 'yield' : 'doubt';
   }
+  // A restore that has no id yet is the younger one, whenever its files were written.
+  if (own.timeline?.kind === 'restore' && own.timeline.id === '') return 'doubt';
   if (own.lastWriteUnixMs >= beganUnixMs) return 'keep';
   if (contact === 'removed-us') return 'yield';
   if (contact !== 'at-voter' || !isRestoreOf(own, timeline)) return 'doubt';

@@ -13,6 +13,7 @@ import type { WitnessPlace } from '../../options.js';
 import type { LinearizableReads } from '../../replication/linearizable-reads.js';
 import type { RaftDriver } from '../../replication/raft-driver.js';
 import { trustedRecords } from './conditions.js';
+import { RecordOwner, type RecordOwnerDependencies } from './record-owner.js';
 import {
   ALONE,
   type Finding,
@@ -51,7 +52,7 @@ export interface WitnessDependencies {
   readonly scope: Scope;
   readonly random: Random;
   readonly logger: Logger;
-  readonly cluster: Pick<Cluster, 'witness'>;
+  readonly cluster: Pick<Cluster, 'witness'> & RecordOwnerDependencies['cluster'];
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly driver: Pick<
@@ -72,6 +73,9 @@ export interface WitnessDependencies {
  * 3. Otherwise the record is **abandoned**, and a new lineage replaces it. To the old cluster that
  *    is like a deletion, so it is safe even if one of its members is alive: none of them can go on
  *    alone any more.
+ *
+ * A restore on one machine needs no record. It knocks all the same if the record is its parent's,
+ * and then empties the list. Otherwise the old partner could return, and go on alone with old data.
  */
 export class Witness {
   /** Why the cluster does not switch the witness on, if that is known. */
@@ -80,6 +84,7 @@ export class Witness {
   partner: WitnessReport | undefined;
   readonly #options: WitnessOptions;
   readonly #dependencies: WitnessDependencies;
+  readonly #owner: RecordOwner;
   readonly #untried: TimedRecords;
   /** The records, with the form of conditions that passed the last check. */
   #records: ConditionalRecords;
@@ -102,6 +107,7 @@ export class Witness {
   constructor(options: WitnessOptions, dependencies: WitnessDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
+    this.#owner = new RecordOwner(options.localId, dependencies);
     this.#untried = new TimedRecords(dependencies.place.records, dependencies.scope);
     this.#records = this.#untried;
     this.#logger = dependencies.logger.child('server/witness');
@@ -253,6 +259,9 @@ export class Witness {
     this.#finding = finding;
     if (finding.kind === 'earlier') return await this.#retire(finding.record, version);
     if (finding.kind === 'foreign') return await this.#knockOnce(finding.record, version);
+    if (finding.kind === 'abandoned') return await this.#disown(finding.record, version);
+    if (finding.kind === 'current' && driver.isLeader && !driver.needsWitness)
+      void this.#owner.store(this.#records, finding.record.lineage);
     // An old record may list the other member, so the one that runs alone writes its own again.
     const isUsable =
       finding.kind === 'current' || (finding.kind === 'rolledBack' && driver.leadsAlone);
@@ -298,9 +307,18 @@ export class Witness {
    * outage.
    */
   async #knockOnce(record: StoredRecord, version: string | undefined): Promise<void> {
-    const wantsPlace = this.#dependencies.driver.isLeader && this.partner !== undefined;
-    if (!wantsPlace || this.#knock?.lineage === record.lineage) return;
+    if (!this.#dependencies.driver.isLeader || this.#knock?.lineage === record.lineage) return;
+    if (!this.partner && !(await this.#owner.isSuccessor(this.#records, record.lineage))) return;
     await this.#write({ ...record, leader: KNOCK, sequence: record.sequence + 1 }, version);
+  }
+
+  async #disown(record: StoredRecord, version: string | undefined): Promise<void> {
+    if (this.partner || record.members.length === 0 || !this.#dependencies.driver.isLeader) return;
+    if (!(await this.#owner.isSuccessor(this.#records, record.lineage))) return;
+    const sinceMs = this.#knock?.sinceMs;
+    await this.#write({ ...record, sequence: record.sequence + 1, members: [] }, version);
+    // It is still abandoned, so a partner that joins need not wait again.
+    if (this.#knock !== undefined && sinceMs !== undefined) this.#knock.sinceMs = sinceMs;
   }
 
   /** The first record lists nobody. Raft lists both when it knows that both are complete. */

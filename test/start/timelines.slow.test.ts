@@ -1,0 +1,356 @@
+/** The stored timeline, and what members do when two of them meet, in virtual time. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { layoutOf } from '../../src/base/layout.js';
+import { positionOf } from '../../src/findings/quorum.js';
+import { DATA_DIR, type SimMachine } from '../sim/member.js';
+import { Operator } from '../sim/operator.js';
+import type { SimCluster } from './sim-cluster.js';
+import {
+  alone,
+  assertStayOut,
+  force,
+  LISTENS,
+  replace,
+  restore,
+  SAVE_MS,
+  SHORT_LOG,
+  serving,
+  start,
+  upgraded,
+  writeMany,
+} from './steps.js';
+
+const timelineAt = ({ server }: SimMachine) =>
+  server?.cluster.timeline ?? assert.fail('no timeline');
+
+/** The peer URLs that `status` gets as those of another timeline. */
+const othersAt = ({ server }: SimMachine): string[] =>
+  positionOf(server ?? assert.fail('it does not run'), {})
+    .others.flatMap(({ peerUrls }) => peerUrls)
+    .sort();
+
+const assertHas = (actual: object, fields: object) =>
+  assert.deepEqual(actual, { ...actual, ...fields });
+
+async function saved(cluster: SimCluster): Promise<SimCluster> {
+  await cluster.run(SAVE_MS);
+  cluster.isSplit = true;
+  return cluster;
+}
+
+async function restoreAlone(cluster: SimCluster, machine: SimMachine): Promise<void> {
+  await restore(cluster, [machine], alone(machine));
+  await start(cluster, machine);
+}
+
+async function failPower(cluster: SimCluster, ...machines: SimMachine[]): Promise<void> {
+  for (const machine of machines) machine.losePower();
+  await start(cluster, ...machines);
+}
+
+function cut(cluster: SimCluster, one: SimMachine, ...others: SimMachine[]): void {
+  for (const { name } of others) cluster.network.cut(one.name, name);
+}
+
+test('a bootstrap, a forced start and a restore each begin a timeline, and a restart does not', async () => {
+  const cluster = await saved(
+    await serving({ backup: 'saves', server: { initialClusterToken: 'masters' } }),
+  );
+  const { a, b, c } = cluster;
+  const first = timelineAt(a);
+  assertHas(first, { kind: 'bootstrap', token: 'masters', revision: 1 });
+  await failPower(cluster, a, b, c);
+  assert.deepEqual([a, b, c].map(timelineAt), [first, first, first]);
+
+  await cluster.run(1000);
+  for (const machine of [b, c]) machine.kill();
+  const { index } = a.server?.logEnd ?? {};
+  await force(cluster, a);
+  await cluster.put('later');
+  const forced = timelineAt(a);
+  assertHas(forced, { kind: 'force', token: 'masters', forkIndex: index });
+  assert.deepEqual(forced.ancestors, [first.id]);
+
+  await cluster.run(SAVE_MS);
+  await restoreAlone(cluster, a);
+  const { revision } = a.server?.store ?? {};
+  assertHas(timelineAt(a), { kind: 'restore', token: 'masters', revision });
+  assert.deepEqual(timelineAt(a).ancestors, [forced.id, first.id]);
+});
+
+test('a forgotten member with a truncated WAL and a high term does not overwrite a new cluster', async () => {
+  const cluster = await serving({ server: SHORT_LOG });
+  const { a, b, c, machines } = cluster;
+  for (let elections = 0; elections < 5; elections++) await failPower(cluster, ...machines);
+  for (const prefix of ['k', 'l', 'm']) await writeMany(cluster, prefix);
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  c.kill();
+  for (const machine of [a, b]) machine.loseDisk();
+  await start(cluster, a, b);
+  await cluster.put('new');
+  await assertStayOut(cluster, c);
+  await failPower(cluster, a, b);
+  assert.deepEqual(await cluster.keysAt(a), ['new']);
+  assert.deepEqual(othersAt(a), [c.peerUrl]);
+  assert.deepEqual(othersAt(c), [a.peerUrl, b.peerUrl]);
+});
+
+for (const hasWrites of [true, false]) {
+  test(`a restore beside a running cluster stops nobody, also after a power failure; that has writes: ${hasWrites}`, async () => {
+    const cluster = await saved(await serving({ backup: 'saves' }));
+    const { a, b, c } = cluster;
+    await restoreAlone(cluster, c);
+    await cluster.put('at the copy', c);
+    await cluster.run(5000);
+    if (hasWrites) await cluster.put('today');
+    await failPower(cluster, a, b, c);
+    await cluster.run(5000);
+    assert.deepEqual(await cluster.keysAt(a), hasWrites ? ['kept', 'today'] : ['kept']);
+    assert.deepEqual(othersAt(a), [c.peerUrl]);
+    assert.deepEqual(othersAt(c), [a.peerUrl, b.peerUrl]);
+  });
+}
+
+for (const skewMs of [0, 3_600_000, -3_600_000]) {
+  test(`a paused majority yields to its restore, whose clock differs by ${skewMs} ms`, async () => {
+    const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
+    const { a, b, c } = cluster;
+    for (const machine of [b, c]) machine.process?.hold();
+    await restore(cluster, [a], alone(a));
+    Object.assign(a.clock, { unixOriginMs: a.clock.unixOriginMs + skewMs });
+    await start(cluster, a);
+    await cluster.put('later');
+    for (const machine of [b, c]) machine.process?.goOn();
+    await cluster.run(5000);
+    await assertStayOut(cluster, b, c);
+    assert.match(String(b.failure), /serves a cluster that was restored without this one/);
+    assert.deepEqual(await cluster.keysAt(a), ['kept', 'later']);
+  });
+
+  test(`a majority that has written since goes on beside its restore, whose clock differs by ${skewMs} ms`, async () => {
+    const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
+    const { a, b, c } = cluster;
+    cut(cluster, a, b, c);
+    await restore(cluster, [a], alone(a));
+    Object.assign(a.clock, { unixOriginMs: a.clock.unixOriginMs + skewMs });
+    await start(cluster, a);
+    await cluster.put('there');
+    await cluster.run(20_000);
+    await cluster.put('here', b);
+    cluster.network.healAll();
+    await failPower(cluster, b, c);
+    await cluster.run(5000);
+    assert.deepEqual(await cluster.keysAt(a), ['kept', 'there']);
+    assert.deepEqual(await cluster.keysAt(b), ['here', 'kept']);
+  });
+}
+
+test('one member of five that has missed the writes does not yield by itself', async () => {
+  const cluster = await saved(await serving({ names: [...'abcde'], backup: 'saves' }));
+  const [a, b, c, d, e] = [...'abcde'].map((name) => cluster.machine(name));
+  assert.ok(a && b && c && d && e);
+  d.kill();
+  await restoreAlone(cluster, e);
+  await cluster.run(5000);
+  await cluster.put('today');
+  for (const machine of [a, b, c]) machine.kill();
+  await assertStayOut(cluster, d);
+  await start(cluster, a, b, d);
+  assert.deepEqual(await cluster.keysAt(d), ['kept', 'today']);
+});
+
+test('a forced start does not stop the majority that has written since', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  cut(cluster, a, b, c);
+  await cluster.run(5000);
+  await force(cluster, a);
+  await cluster.put('here', b);
+  cluster.network.healAll();
+  await cluster.run(5000);
+  await failPower(cluster, b, c);
+  await cluster.run(5000);
+  assert.deepEqual(await cluster.keysAt(c), ['here', 'kept']);
+  assert.deepEqual(othersAt(a), [b.peerUrl, c.peerUrl]);
+});
+
+test('a member of the first restore stays out of a second one of the same state', async () => {
+  const cluster = await saved(await serving({ backup: 'saves', server: SHORT_LOG }));
+  const { a, b, c } = cluster;
+  await restore(cluster, [a, b, c]);
+  const copies = [a, b].map((machine) => ({ machine, disk: machine.disk.copy() }));
+  await start(cluster, a, b, c);
+  await writeMany(cluster, 'accident');
+  for (const { machine, disk } of copies) {
+    machine.kill();
+    machine.disk = disk;
+  }
+  await start(cluster, a, b);
+  await assertStayOut(cluster, c);
+  assert.deepEqual(await cluster.keysAt(a), ['kept']);
+});
+
+for (const flag of ['forceNewCluster', 'forceNewClusterOnce'] as const) {
+  test(`${flag} that was refused does not act after a power failure, but the printed token does`, async () => {
+    const cluster = await serving();
+    const { a, b, c } = cluster;
+    await cluster.run(1000);
+    a.configure({ [flag]: flag === 'forceNewCluster' || a.server?.logEnd.occasion });
+    await cluster.settle(a.stop());
+    await cluster.run(5000);
+    await cluster.put('new', b);
+    cluster.network.loses = ({ to }) => to === a.server?.memberId;
+    await assertStayOut(cluster, a);
+    for (const machine of cluster.machines) machine.losePower();
+    cluster.network.healAll();
+    await assertStayOut(cluster, a);
+    const [, token] =
+      /set --force-new-cluster-once=(\S+)/.exec(cluster.log.join('\n')) ?? assert.fail();
+    assert.equal(token, a.server?.logEnd.occasion);
+    const older = a.disk.copy();
+    await start(cluster, a, b, c);
+    assert.deepEqual(await cluster.keysAt(a), ['kept', 'new']);
+
+    cluster.isSplit = true;
+    for (const machine of cluster.machines) machine.kill();
+    a.disk = older;
+    a.configure({ forceNewClusterOnce: token });
+    await start(cluster, a);
+    assert.deepEqual(await cluster.keysAt(a), ['kept']);
+  });
+}
+
+test('a learner that is ahead of its only voter is named, and can be forced', async () => {
+  const cluster = await serving({ names: ['a', 'b'] });
+  const { a, b } = cluster;
+  const operator = new Operator(() => cluster.machines, cluster.scheduler);
+  await cluster.run(6000);
+  await cluster.settle(operator.remove(b).then(() => operator.add(b)));
+  await start(cluster, b);
+  await cluster.run(1000);
+  const older = a.disk.copy();
+  await cluster.put('new');
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  a.kill();
+  a.disk = older;
+  await assertStayOut(cluster, a);
+  const [voter, learner] = [a, b].map(({ server }) => positionOf(server ?? assert.fail(), {}));
+  assert.equal(voter?.lacksEntriesOf, learner?.memberId);
+  assert.equal(learner?.leaderId, '');
+  b.configure({ forceNewClusterOnce: learner?.logEnd?.occasion });
+  b.kill();
+  await cluster.run(5000);
+  await start(cluster, b);
+  assert.deepEqual(await cluster.keysAt(b), ['kept', 'new']);
+  await assertStayOut(cluster, a);
+});
+
+for (const [what, names] of Object.entries({
+  short: 'ac',
+  long: 'abcd',
+  'of lost machines': 'cd',
+})) {
+  test(`a replaced member joins with a list that is ${what}`, async () => {
+    const cluster = await serving({ server: { strictReconfigCheck: false } });
+    const { c } = cluster;
+    c.loseDisk();
+    const initialMembers = [...names].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
+    c.configure({ initialClusterState: 'existing', initialMembers });
+    await assertStayOut(cluster, c);
+    await replace(cluster, c);
+    await cluster.run(1000);
+    c.kill();
+    await cluster.settle(new Operator(() => cluster.machines, cluster.scheduler).promote(c));
+    await cluster.untilWhole();
+    assert.deepEqual(await cluster.keysAt(c), ['kept']);
+  });
+}
+
+test('a token of its own does not hide a cluster whose initial members have all been replaced', async () => {
+  const cluster = await serving({
+    server: { ...LISTENS.server, initialClusterToken: 'masters', strictReconfigCheck: false },
+  });
+  const operator = new Operator(() => cluster.machines, cluster.scheduler);
+  for (const machine of cluster.machines) await cluster.settle(operator.replace(machine));
+  const { a } = cluster;
+  a.renew(alone(a));
+  await assertStayOut(cluster, a);
+  const file = a.disk.file(layoutOf(DATA_DIR).knownClusterFile);
+  const bytes = Buffer.alloc(file.sizeBytes);
+  file.read(bytes, 0, bytes.length, 0);
+  assert.equal(JSON.parse(bytes.toString()).timeline, timelineAt(cluster.b).id);
+});
+
+test('a leftover --initial-cluster-state=existing is named by all who wait for a restore', async () => {
+  const cluster = await saved(await serving({ backup: 'restores', server: { autoReplace: true } }));
+  const { a, b, c } = cluster;
+  for (const machine of [a, b, c]) machine.loseDisk();
+  c.configure({ initialClusterState: 'existing' });
+  await assertStayOut(cluster, a, b, c);
+  assert.match(cluster.log.join('\n'), /^a: .*remove --initial-cluster-state=existing on c/m);
+  assert.match(cluster.log.join('\n'), /^c: .*--initial-cluster-state=existing takes no part/m);
+  c.kill();
+  c.configure({ initialClusterState: 'new' });
+  await start(cluster, a, b, c);
+  assert.deepEqual(await cluster.keysAt(c), ['kept']);
+});
+
+test('members that have skipped the record get the same id, whoever leads', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  const { id } = timelineAt(a);
+  for (const machine of [b, c]) {
+    machine.server?.cluster.setTimeline(undefined);
+    await cluster.put(machine.name);
+    await cluster.run(1000);
+  }
+  await cluster.settle(Promise.all(cluster.machines.map((machine) => machine.stop())));
+  Object.assign(a.clock, { rate: 0.2 });
+  await start(cluster, a, b, c);
+  await cluster.run(10_000);
+  assert.deepEqual(
+    [a, b, c].map((machine) => timelineAt(machine).id),
+    [id, id, id],
+  );
+});
+
+test('a cluster without a record gets one, and a member that has slept through that catches up', async () => {
+  const cluster = await serving({ server: SHORT_LOG });
+  const { a, b, c } = cluster;
+  await writeMany(cluster, 'k');
+  await cluster.run(1000);
+  for (const { server } of cluster.machines) {
+    server?.cluster.setTimeline(undefined);
+    server?.backend.closeGroup();
+  }
+  await cluster.settle(Promise.all(cluster.machines.map((machine) => machine.stop())));
+  await start(cluster, a, b);
+  await writeMany(cluster, 'l');
+  await start(cluster, c);
+  assert.equal(timelineAt(a).kind, 'upgrade');
+  assert.deepEqual(timelineAt(c), timelineAt(a));
+});
+
+for (const isAlive of [false, true]) {
+  test(`a restore on one machine takes the witness from its partner, unless that is alive: ${isAlive}`, async () => {
+    const cluster = await saved(
+      await serving({ names: ['a', 'b'], backup: 'saves', hasWitness: true }),
+    );
+    const { a, b } = cluster;
+    await cluster.run(SAVE_MS);
+    cut(cluster, a, b);
+    if (!isAlive) b.kill();
+    await restoreAlone(cluster, a);
+    await cluster.run(30_000);
+    b.kill();
+    if (isAlive) await start(cluster, b);
+    else await assertStayOut(cluster, b);
+    assert.equal(cluster.witness?.record?.members.length, Number(isAlive));
+  });
+}
