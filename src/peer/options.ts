@@ -85,6 +85,9 @@ export interface PeerHandlers {
    */
   introduced?(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
 
+  /** A stream of this member is open again. It may come from another process, with another disk. */
+  streamReopened?(id: NodeId): void;
+
   /** Messages to this member were lost. */
   reportUnreachable(id: NodeId): void;
 

@@ -36,6 +36,7 @@ export class StreamReader {
   readonly #name: string;
   #lastDialMs = Number.NEGATIVE_INFINITY;
   #isRemoved = false;
+  #wasOpen = false;
 
   constructor(kind: StreamKind, peerId: NodeId, dependencies: StreamReaderDependencies) {
     this.#kind = kind;
@@ -79,6 +80,8 @@ export class StreamReader {
         handlers.introduced?.(this.#peerId, labelIn(response.headers), []);
       if (response.statusCode === 200 && supportsStreams(response.headers, settings)) {
         isOpen = true;
+        if (this.#wasOpen) handlers.streamReopened?.(this.#peerId);
+        this.#wasOpen = true;
         this.#read(request, response, (error) => {
           failure ??= error;
         });

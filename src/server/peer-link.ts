@@ -46,6 +46,7 @@ export interface MessageGuard {
   /** See `PeerHandlers`. */
   readonly label: TimelineLabel;
   introduced(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
+  streamReopened(id: NodeId): void;
   /** Those that pass now. It may pass others to {@link PeerLink.deliver} later. */
   admit(messages: readonly Message[]): readonly Message[];
   admitSnapshot(message: Message): Promise<boolean>;
@@ -83,6 +84,7 @@ export class PeerLink {
         saveSnapshot: (message, database) => this.#save(message, database),
         label: () => this.#guard?.label,
         introduced: (id, label, peerUrls) => this.#guard?.introduced(id, label, peerUrls),
+        streamReopened: (id) => this.#guard?.streamReopened(id),
         isRemoved: (id) => cluster.isRemoved(id),
         reportUnreachable: (id) => {
           if (this.#takesPart) driver.reportUnreachable(id);

@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
-import type { TimelineLabel } from '../base/timeline.js';
+import { labelOf, type TimelineLabel } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
 import type { ClusterQueries } from '../peer/index.js';
 import type { NodeId } from '../raft/index.js';
@@ -149,6 +149,8 @@ export class PeerTimelines {
     const { logger, answered } = this.#dependencies;
     const wasOther = peer.isOther;
     const { relation, standing } = answer;
+    // The headers of a stream are as old as the stream.
+    if (standing.timeline !== undefined) peer.label = labelOf(standing.timeline ?? undefined);
     // Data that is restored alone at a member's address has another cluster id.
     const isRestoredThere =
       relation === 'other-cluster' &&

@@ -181,6 +181,10 @@ export class TimelineGuard implements MessageGuard {
     if (this.#hasData && label?.id && label.id !== this.label.id) void this.#askMembers();
   }
 
+  streamReopened(id: NodeId): void {
+    this.#distrust(this.known.of(id));
+  }
+
   admit(messages: readonly Message[]): readonly Message[] {
     const { lacked } = this.#judge;
     if (lacked === undefined && messages.every((message) => this.#isTrusted(message)))

@@ -125,10 +125,11 @@ export class TimelineJudge {
   #yieldTo(other: Answered, same: readonly Answered[], others: readonly Answered[]): boolean {
     const { scope, file, exclude } = this.#dependencies;
     const side = otherSideOf(other.answer, other.member);
-    const verdict = meet(this.#ownSide(side, same, others), side, scope.unixMs());
+    const own = this.#ownSide(side, same, others);
+    const verdict = meet(own, side, scope.unixMs());
     // The verdict must not change at the next start, or when a client writes at the other side.
     if (verdict === 'keep' && file.lastWriteUnixMs < side.beganUnixMs)
-      void file.save(scope.unixMs());
+      void file.save(own.lastWriteUnixMs < side.beganUnixMs ? scope.unixMs() : own.lastWriteUnixMs);
     if (verdict !== 'yield') return false;
     const urls = other.member.peerUrls.join();
     if (side.contact === 'removed-us') exclude();

@@ -217,6 +217,7 @@ interface KnownPeer {
   activeSinceMs: number | undefined;
   /** The transport whose stream is open. Its headers came once, when it was opened. */
   streaming?: SimTransport | undefined;
+  hasStreamed?: boolean;
 }
 
 /** Raft's messages in the form they have on the wire, without the wire. */
@@ -306,7 +307,7 @@ class SimTransport implements RaftTransport {
     const { memberId, peerUrls } = sender.#options;
     const peer = this.#peers.get(memberId);
     if (peer?.streaming === sender) return;
-    if (peer?.isMember) peer.streaming = sender;
+    if (peer?.isMember) this.#openStream(memberId, peer, sender);
     this.#handlers.introduced?.(memberId, sender.#handlers.label?.(), peerUrls);
   }
 
@@ -425,8 +426,14 @@ class SimTransport implements RaftTransport {
     if (target === undefined || target.#isStopped) return;
     const { clusterId, memberId } = this.#options;
     const isListed = target.#peers.get(memberId)?.isMember === true;
-    if (isListed && target.#options.clusterId === clusterId) peer.streaming = target;
+    if (isListed && target.#options.clusterId === clusterId) this.#openStream(id, peer, target);
     this.#handlers.introduced?.(id, target.#handlers.label?.(), []);
+  }
+
+  #openStream(id: NodeId, peer: KnownPeer, target: SimTransport): void {
+    if (peer.hasStreamed) this.#handlers.streamReopened?.(id);
+    peer.streaming = target;
+    peer.hasStreamed = true;
   }
 
   /** Asks a member that has no transport yet for a stream, which it refuses. */
