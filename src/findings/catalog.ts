@@ -11,16 +11,20 @@ export interface Finding {
   readonly name: string;
   readonly severity: string;
   readonly summary: string;
-  /** Names, paths, numbers and errors. All other fields are the same for all findings of a name. */
+  /** Names, paths, numbers and errors. All other fields are fixed texts. */
   readonly detail: string;
   readonly advice: string;
 }
 
-const kind = (severity: Severity) => (summary: string, advice: string) => ({
-  severity,
-  summary,
-  advice,
-});
+/** Advice that needs a quorum comes with a second text, for a member that has none. */
+const kind =
+  (severity: Severity) =>
+  (summary: string, advice: string, withoutQuorum = advice) => ({
+    severity,
+    summary,
+    advice,
+    withoutQuorum,
+  });
 const critical = kind('critical');
 const warning = kind('warning');
 const notice = kind('notice');
@@ -28,15 +32,18 @@ const notice = kind('notice');
 const RENEW =
   'Replace the file; it is used without a restart: docs/cluster.md, "Renew the certificates". With --auto-tls, delete it and restart.';
 
+const QUORUM_FIRST = 'Nothing can be done about this until there is a quorum.';
+const TWO_TIMELINES = 'docs/emergencies.md, "Two timelines".';
+
 /** In the order in which they are shown. */
 export const CATALOG = {
   different_clusters: critical(
     'The endpoints belong to different clusters, each with its own data',
-    'Keep clients away from all but one. Decide which data to keep, and replace the other members: docs/cluster.md, "Replace a machine".',
+    `Keep clients away from all but one, and decide which data to keep: ${TWO_TIMELINES}`,
   ),
   other_history: critical(
-    'Members with other data answer at the addresses of this cluster, and are ignored',
-    'They were restored separately, or have created a new cluster. Decide which data to keep, and replace the other members: docs/emergencies.md.',
+    'Members of another timeline have other data, and are ignored',
+    `One side was restored, forced or bootstrapped without the other. Decide which data to keep. \`kvorum status --cluster\` prints the steps: ${TWO_TIMELINES}`,
   ),
   no_quorum: critical(
     'Too few members are reached for a quorum',
@@ -48,21 +55,27 @@ export const CATALOG = {
   ),
   no_leader: critical(
     'This member knows no leader',
-    'An election takes seconds. If this lasts, check that most members run, and read their logs.',
+    'An election takes seconds. If this lasts, check that most members run, and see `kvorum status --cluster` and their logs.',
   ),
   data_corrupt: critical(
     "The members' data differ, and writes are refused (alarm CORRUPT)",
     'Find the member with `kvorum endpoint hashkv --cluster`, and replace it: docs/operations.md, "Alarms".',
+    'Do not trust what clients read. The member that differs can be found once there is a quorum.',
   ),
   store_full: critical(
     'The store is full, and puts are refused (alarm NOSPACE)',
     'Delete keys and compact, or raise the quota: docs/operations.md, "Alarms".',
+    QUORUM_FIRST,
   ),
   store_damaged: critical(
     'The store is damaged, and is being repaired',
     "Keep the other members running. If this lasts, this member's log shows what it waits for.",
   ),
-  disk_hangs: critical('A write to the disk hangs', 'Check the disk, or replace the member.'),
+  disk_hangs: critical(
+    'A write to the disk hangs',
+    'Check the disk, or replace the member.',
+    'Check the disk.',
+  ),
   disk_full: critical(
     'The disk is almost full',
     'Free space or enlarge the volume now: the member stops when a write fails.',
@@ -71,6 +84,7 @@ export const CATALOG = {
   witness_alone: critical(
     'This member runs alone: its writes are on one disk',
     'Bring the other member back, or replace it.',
+    'Bring the other member back.',
   ),
   witness_behind: critical(
     'This member may lack writes, and cannot lead',
@@ -91,6 +105,7 @@ export const CATALOG = {
   backup_behind: critical(
     'The backup lacks writes that are older than a minute',
     'Check the speed of its location. Meanwhile, run `kvorum snapshot save`.',
+    "Check the speed of its location. Keep the members' data directories: only they have those writes.",
   ),
   no_answer: warning(
     'The endpoint does not report its state',
@@ -104,6 +119,7 @@ export const CATALOG = {
   members_down: warning(
     'Not all members are reached',
     'Start them, or fix the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
+    'Start them, or fix the network.',
   ),
   member_behind: warning(
     'A member lacks writes that are older than 30 seconds',
@@ -111,7 +127,8 @@ export const CATALOG = {
   ),
   peer_url_unknown: warning(
     'This member advertises a peer URL that the cluster does not know',
-    'Run `etcdctl member update`, or correct --initial-advertise-peer-urls. Without a quorum: docs/cluster.md, "New addresses".',
+    'Run `etcdctl member update`, or correct --initial-advertise-peer-urls.',
+    'Correct --initial-advertise-peer-urls. If the members have moved: docs/cluster.md, "New addresses".',
   ),
   witness_unusable: warning(
     'The witness cannot be used',
@@ -124,14 +141,17 @@ export const CATALOG = {
   quota_low: warning(
     'The store has used over 80% of its quota',
     'Delete keys and compact (`kvorum usage` shows what is large), set --auto-compaction-retention, or raise --quota-backend-bytes.',
+    'Set --auto-compaction-retention, or raise --quota-backend-bytes.',
   ),
   memory_quota_low: warning(
     'The key index has used over 80% of its quota of memory',
     'Delete keys and compact, or add memory, or raise --quota-memory-bytes.',
+    'Add memory, or raise --quota-memory-bytes.',
   ),
   tenant_quota_low: warning(
     'A prefix or role has used over 80% of its quota',
     'Delete some of its keys, or raise the limit with `kvorum quota set`.',
+    QUORUM_FIRST,
   ),
   disk_low: warning(
     'The disk has little room left',
@@ -152,6 +172,7 @@ export const CATALOG = {
   comparison_failing: warning(
     "The last two comparisons of the members' keys were incomplete",
     'Bring all members up. `kvorum endpoint hashkv --cluster` compares them at once.',
+    'Bring all members up.',
   ),
   certificate_expiring: warning('A certificate ends within 30 days', RENEW),
   mixed_versions: warning(
@@ -196,11 +217,32 @@ const MAX_DETAIL_CHARACTERS = 1000;
 
 /** The current findings, the most severe first. */
 export function listOf(found: Found): Finding[] {
-  return Object.entries(CATALOG).flatMap(([name, { severity, summary, advice }]) => {
+  const findings = Object.entries(CATALOG).flatMap(([name, { severity, summary, advice }]) => {
     const detail = found[name as FindingName];
     if (typeof detail !== 'string') return [];
     return { name, severity, summary, detail: shorten(withoutCredentials(detail)), advice };
   });
+  return withUsableAdvice(findings);
+}
+
+const WITHOUT_QUORUM: readonly string[] = [
+  'no_quorum',
+  'waiting_for_members',
+  'no_leader',
+] satisfies FindingName[];
+
+/** Whether the member with these findings can commit nothing. */
+export const lacksQuorum = (findings: readonly Finding[]): boolean =>
+  findings.some(({ name }) => WITHOUT_QUORUM.includes(name));
+
+/** All findings of one member, with advice that can be followed in its present state. */
+export function withUsableAdvice(findings: readonly Finding[]): Finding[] {
+  if (!lacksQuorum(findings)) return [...findings];
+  return findings.map((finding) =>
+    Object.hasOwn(CATALOG, finding.name)
+      ? { ...finding, advice: CATALOG[finding.name as FindingName].withoutQuorum }
+      : finding,
+  );
 }
 
 export const isNotice = ({ severity }: Pick<Finding, 'severity'>): boolean => severity === 'notice';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { CATALOG, listOf } from '../../src/findings/index.js';
+import { CATALOG, listOf, withUsableAdvice } from '../../src/findings/catalog.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
@@ -25,9 +25,55 @@ test('the manual lists each finding, the critical ones in bold', () => {
 });
 
 test('the pages and sections that advice names exist', () => {
-  for (const { advice } of Object.values(CATALOG)) {
-    for (const [, page = '', section = ''] of advice.matchAll(/(docs\/\w+\.md)(?:, "(.*?)")?/g)) {
+  for (const advice of Object.values(CATALOG).flatMap((kind) => [
+    kind.advice,
+    kind.withoutQuorum,
+  ])) {
+    for (const [, page = '', section = ''] of advice.matchAll(
+      /(docs\/[\w-]+\.md)(?:, "(.*?)")?/g,
+    )) {
       assert.ok(read(page).includes(`## ${section}`), advice);
     }
   }
+});
+
+/** Any other command counts as one that needs a quorum. */
+const COMMAND_WITH_QUORUM = /\b(?:kvorum|etcdctl) (?!status\b)/;
+const STEP_WITH_QUORUM =
+  /replace (?:it|the member|the other|a machine)|delete (?:keys|some)|\bcompact\b|"Alarms"/i;
+const needsQuorum = ({ advice }: { advice: string }): boolean =>
+  COMMAND_WITH_QUORUM.test(advice) || STEP_WITH_QUORUM.test(advice);
+
+const LEADERLESS = ['no_quorum', 'no_leader', 'waiting_for_members'];
+const ALL_OTHERS = Object.fromEntries(
+  Object.keys(CATALOG).flatMap((name) => (LEADERLESS.includes(name) ? [] : [[name, '']])),
+);
+
+for (const cause of LEADERLESS) {
+  test(`beside ${cause}, no advice needs a quorum`, () => {
+    assert.deepEqual(listOf({ ...ALL_OTHERS, [cause]: '' }).filter(needsQuorum), []);
+  });
+}
+
+test('with a quorum, advice names the commands, and only such advice has a second text', () => {
+  assert.deepEqual(
+    listOf(ALL_OTHERS)
+      .filter(needsQuorum)
+      .map(({ name }) => name),
+    Object.entries(CATALOG).flatMap(([name, kind]) =>
+      kind.advice === kind.withoutQuorum ? [] : name,
+    ),
+  );
+});
+
+test('the advice of an earlier version is replaced, and that of an unknown finding stays', () => {
+  const told = (name: string) => ({
+    name,
+    severity: 'warning',
+    summary: '',
+    detail: '',
+    advice: 'Run `kvorum quota set`.',
+  });
+  const findings = withUsableAdvice(['no_quorum', 'tenant_quota_low', 'constructor'].map(told));
+  assert.deepEqual(findings.map(needsQuorum), [false, false, true]);
 });

@@ -1,6 +1,6 @@
 /** Asks members for their state, with fallbacks for a cluster that is partly down. */
 import { asError } from '../../../base/errors.js';
-import { type Finding, listOf, lowQuota } from '../../../findings/catalog.js';
+import { type Finding, listOf, lowQuota, withUsableAdvice } from '../../../findings/catalog.js';
 import {
   Cluster,
   Maintenance,
@@ -44,9 +44,11 @@ export class Survey {
     const answers = await Promise.all(
       (urls.length > 0 ? urls : given).map((url) => this.#ask(url, members)),
     );
-    const reports = await compareClusters(matchMembers(answers, members), (endpoint) =>
+    const compared = await compareClusters(matchMembers(answers, members), (endpoint) =>
       this.#confirmedMembers(endpoint),
     );
+    // An earlier kvorum gives the same advice with and without a quorum.
+    const reports = compared.map((report) => ({ ...report, findings: withUsableAdvice(report.findings) }));
     // Without --cluster, a member that nobody has tried to ask may have a leader.
     if (!isCluster) return reports;
     return reports.map((report) => ({ ...report, recovery: recoveryOf(report, reports) }));
