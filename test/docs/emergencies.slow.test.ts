@@ -1,4 +1,4 @@
-/** The page for emergencies, run to the letter on machines whose root is a directory and whose systemd is a small script. */
+/** The pages for emergencies, run to the letter on machines whose root is a directory and whose systemd is a small script. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { sampled, UNLESS_FULL } from '../support/size.js';
 import { examplesOf, type Step } from './examples.js';
-import { assertOneCluster, type Host, MOMENT, recipe, UNDER_SYSTEMD } from './recipes.js';
+import { assertOneCluster, type Host, MOMENT, recipeIn, UNDER_SYSTEMD } from './recipes.js';
 import { Shell } from './shell.js';
 
 const DIRECTORIES = [
@@ -127,13 +127,13 @@ async function assertRecovered(machines: readonly Machine[]): Promise<void> {
 }
 
 const readPage = (name: string): string => readFileSync(join(repositoryRoot, 'docs', name), 'utf8');
-const page = readPage('emergencies.md');
+const examples = ['emergencies.md', 'emergencies-systemd.md'].flatMap((name) =>
+  examplesOf(readPage(name)),
+);
 
 /** The commands below a heading, block by block. */
 function blocksOf(heading: string): (readonly Step[])[] {
-  const blocks = examplesOf(page).filter(
-    (example) => example.heading === heading && !example.obstacle,
-  );
+  const blocks = examples.filter((example) => example.heading === heading && !example.obstacle);
   assert.notEqual(blocks.length, 0, heading);
   return blocks.map(({ steps }) => steps);
 }
@@ -248,7 +248,7 @@ for (const { name, start } of sampled(SETUPS, 3)) {
     await type(shell, 'kvorum put /shop/apples 0', 'OK');
     await type(shell, 'kvorum put /other 0', 'OK');
     while (!(await isSaved())) await sleep(50);
-    const steps = recipe("Yesterday's state", 'list', 'undo');
+    const steps = recipeIn('emergencies.md', "Yesterday's state", 'list', 'undo');
     const undo = steps.undo.replace(MOMENT, moment);
     for (const command of [steps.list, undo, `${undo} --yes`]) await type(shell, command);
     await type(shell, 'kvorum get /shop/apples --print-value-only', '3');

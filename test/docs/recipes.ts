@@ -1,5 +1,5 @@
 /**
- * The numbered steps of docs/emergencies.md, typed as an operator types them. Only the page's examples are
+ * The numbered steps of docs/emergencies-*.md, typed as an operator types them. Only the pages' examples are
  * replaced: by a machine's name and URL, and by what an earlier step has printed. `test/docs`,
  * `test/systemd` and `test/kubeadm` each bring their own machines.
  */
@@ -41,10 +41,16 @@ export function recipeIn<Name extends string>(
   return Object.fromEntries(names.map((name, at) => [name, blocks[at]])) as Record<Name, string>;
 }
 
+/** The headings of kubeadm's page all have that word. */
 export const recipe = <Name extends string>(
   heading: string,
   ...names: Name[]
-): Record<Name, string> => recipeIn('emergencies.md', heading, ...names);
+): Record<Name, string> =>
+  recipeIn(
+    `emergencies-${heading.includes('kubeadm') ? 'kubeadm' : 'systemd'}.md`,
+    heading,
+    ...names,
+  );
 
 function fill(command: string, example: string | RegExp, value: string): string {
   found(command, example);

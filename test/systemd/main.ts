@@ -1,5 +1,5 @@
 /**
- * deploy/etcd.service under a real systemd, with the commands of docs/install.md and docs/emergencies.md.
+ * deploy/etcd.service under a real systemd, with the commands of docs/install.md and docs/emergencies-systemd.md.
  * docs/testing.md lists what it needs.
  *
  *   npm run test:systemd
