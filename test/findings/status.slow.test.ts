@@ -67,7 +67,8 @@ test('status on a day that gets worse', async (t) => {
     assert.match(stdout, /│ +m2 │ \S+ │ kvorum \d\S+ │/);
     assert.match(stdout.replace(' (leader)', ''), /\nMembers: m1, m2, m3\nBackup: none \(no --/);
     assert.match(stdout, /\nMembers: .* \(leader\)/);
-    assert.match(stdout, /\nVerdict: 3 of 3 members; writes survive one loss\nNo findings.\n$/);
+    assert.match(stdout, /^Verdict: 3 of 3 members; writes survive one loss\nNo findings.\n┌/);
+    assert.doesNotMatch(stdout, /CRITICAL|WARNING|NOTICE/);
     assert.equal(exitCode, 0);
   });
 
@@ -146,7 +147,7 @@ test('status on a day that gets worse', async (t) => {
     await second.kill();
     await untilTold(first, 'no_quorum');
     const { stdout, exitCode } = await status(first, '--user=root:sesame');
-    assert.match(stdout, /^Verdict: 1 of 3 members; no quorum.*CRITICAL no_quorum/ms);
+    assert.match(stdout, /^CRITICAL no_quorum.*^Verdict: 1 of 3 members; no quorum/ms);
     assert.equal(exitCode, 2);
   });
 
@@ -205,7 +206,10 @@ test('a notice is shown, but fails no check and is in no metric', async (t) => {
   await cluster.add('m2');
   await untilTold(first, '2 of 2 members; one loss');
   const { stdout, exitCode } = await status(first, '--check');
-  assert.match(stdout, /No findings.\n\nNOTICE would_create_cluster\n.*only m1\n.*=existing/);
+  assert.match(
+    stdout,
+    /No findings.\n(?:.+\n)+\nNOTICE would_create_cluster\n.*only m1\n.*=existing/,
+  );
   assert.equal(exitCode, 0);
   const [{ Findings, Notices }] = JSON.parse((await status(first, '-w', 'json')).stdout);
   assert.deepEqual([Findings, Notices[0].name], [[], 'would_create_cluster']);
@@ -260,7 +264,7 @@ test('an open peer port is told while there are users, also at a port without HT
   const { stdout, exitCode } = await status(member, '--check');
   assert.match(
     stdout,
-    /No findings.\n\nNOTICE open_to_network\n.*: \S+ \(--listen-peer-urls\) asks for no certificate\n/,
+    /No findings.\n(?:.+\n)+\nNOTICE open_to_network\n.*: \S+ \(--listen-peer-urls\) asks for no certificate\n/,
   );
   assert.equal(exitCode, 0);
 });
@@ -272,7 +276,7 @@ test('an etcd is judged by its status, and named by a kvorum beside it', async (
   const [etcd, kvorum] = (await Cluster.start(t, { size: 2, programs })).members;
   assert.ok(etcd && kvorum);
   const well = await status(etcd, '--check');
-  assert.match(well.stdout, /│ +m1 │.*lists no findings itself/s);
+  assert.match(well.stdout, /lists no findings itself.*│ +m1 │/s);
   assert.equal(well.exitCode, 0);
   await untilTold(kvorum, 'mixed_versions');
   assert.match((await status(kvorum)).stdout, /m1 runs etcd 3\.\d+\.\d+; m2 runs kvorum \d/);

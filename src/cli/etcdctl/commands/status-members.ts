@@ -8,6 +8,8 @@ export interface NamedMember {
   /** Empty until the member has started. */
   readonly name: string;
   readonly clientUrls: readonly string[];
+  /** The list of a survivor has none. */
+  readonly peerUrls?: readonly string[];
 }
 
 export const memberIdOf = ({ status, position }: EndpointReport): string | undefined =>

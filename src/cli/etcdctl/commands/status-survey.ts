@@ -17,6 +17,7 @@ import { LIST_PROBLEM } from './endpoint.js';
 import { compareClusters } from './status-clusters.js';
 import { matchMembers, memberIdOf, type NamedMember } from './status-members.js';
 import { recoveryOf } from './status-recovery.js';
+import { settlementOf } from './status-settlement.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
@@ -47,11 +48,7 @@ export class Survey {
     const compared = await compareClusters(matchMembers(answers, members), (endpoint) =>
       this.#confirmedMembers(endpoint),
     );
-    // An earlier kvorum gives the same advice with and without a quorum.
-    const reports = compared.map((report) => ({ ...report, findings: withUsableAdvice(report.findings) }));
-    // Without --cluster, a member that nobody has tried to ask may have a leader.
-    if (!isCluster) return reports;
-    return reports.map((report) => ({ ...report, recovery: recoveryOf(report, reports) }));
+    return withSteps(compared, members, isCluster);
   }
 
   /** Empty if no endpoint lists them. */
@@ -183,6 +180,25 @@ export class Survey {
     const text = await getText(endpoint, `/readyz/${name}?verbose`, this.#session);
     return /^\[\+\]\w+ \w+: (\P{C}*)/u.exec(text)?.[1];
   }
+}
+
+/** Adds what to do. `isCluster`: all members were asked. */
+export function withSteps(
+  answers: readonly EndpointReport[],
+  members: readonly NamedMember[],
+  isCluster: boolean,
+): EndpointReport[] {
+  const reports = answers.map((report) => ({
+    ...report,
+    // An earlier kvorum gives the same advice with and without a quorum.
+    findings: withUsableAdvice(report.findings),
+    // Without --cluster, a member that nobody has tried to ask may have a leader.
+    recovery: isCluster ? recoveryOf(report, answers) : undefined,
+  }));
+  return reports.map((report) => ({
+    ...report,
+    settlement: settlementOf(report, reports, members),
+  }));
 }
 
 /** A call that finds no connection only runs into its deadline. The connection knows why. */

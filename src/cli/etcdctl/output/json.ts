@@ -193,6 +193,8 @@ function convert(result: Result, hex: boolean): GoJson {
           Findings: item.findings.map((finding) => ({ ...finding })),
           Notices: omitEmpty(item.notices?.map((notice) => ({ ...notice }))),
           Recovery: item.recovery,
+          Timeline: item.position?.timeline && { ...item.position.timeline },
+          Settlement: item.settlement,
         }));
       }
       if (endpoints.length === 0) return null;

@@ -64,6 +64,7 @@ export interface EndpointReport {
   /** Undefined for an etcd, an earlier kvorum, and a member that has not opened its data. */
   readonly position?: Position | undefined;
   readonly recovery?: Recovery | undefined;
+  readonly settlement?: Settlement | undefined;
 }
 
 /** How the survivors of a lost quorum can go on. Members are given by name. */
@@ -75,6 +76,27 @@ export type Recovery = {
   readonly logs: readonly { name: string; term: number; index: number; isLearner: boolean }[];
   /** The members whose Raft log is unknown. */
   readonly notAsked: readonly string[];
+  /** Set if the survivor is a learner, and these voters do not campaign because they lack its entries. */
+  readonly lacking?: readonly string[] | undefined;
+};
+
+/** How to keep one timeline, and give up the others that its members have met. */
+export type Settlement = {
+  /** Its id; empty if it has none. */
+  readonly timeline: string;
+  /** Its members that have answered. */
+  readonly keep: readonly string[];
+  /** The members of other timelines; empty if the answers are restricted. A name may be empty. */
+  readonly stop: readonly {
+    name: string;
+    peerUrls: readonly string[];
+    timeline: string | undefined;
+  }[];
+  /** Where to run the commands; undefined without a quorum. */
+  readonly endpoint: string | undefined;
+  /** For each member of `stop`, the command that lets it join. Empty without a quorum. */
+  readonly commands: readonly string[];
+  readonly recovery: Recovery | undefined;
 };
 
 export interface EndpointHash {

@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { withSteps } from '../../src/cli/etcdctl/commands/status-survey.js';
+import { statusText } from '../../src/cli/etcdctl/commands/status-text.js';
+import type { EndpointReport } from '../../src/cli/etcdctl/output/result.js';
+import { answer, type Differences, timeline } from './reports.js';
+
+const MEMBERS = [...'abc'].map((id) => ({
+  id,
+  name: id,
+  clientUrls: [],
+  peerUrls: [`http://${id}:2380`],
+}));
+const ofCluster = (...reports: EndpointReport[]) => statusText(withSteps(reports, MEMBERS, true));
+const ofEndpoint = (report: EndpointReport) => statusText(withSteps([report], [], false));
+/** The lines before the first finding. */
+const stepsIn = (text: string): string[] => text.split('\n\nCRITICAL')[0]?.split('\n') ?? [];
+
+const leaderless = (id: string, index = 9): Differences => ({
+  leaderId: '',
+  logEnd: { term: 2, index, occasion: `${id}@2.${index}` },
+  found: { no_quorum: '' },
+});
+
+const RESTORED = timeline('new', 'restore', 'old');
+const other = (id: string, name: string, on = RESTORED) => ({
+  name,
+  peerUrls: [`http://${id}:2380`],
+  timeline: on,
+});
+/** c was restored as a cluster of one, and a and b have gone on. */
+const MEETS_C = { ignored: 'c', others: [other('c', 'c')], found: { other_history: '' } };
+const restoredC = answer('c', {
+  ...{
+    clusterId: '8',
+    listed: 'c',
+    leaderId: 'c',
+    timeline: RESTORED,
+    found: { other_history: '' },
+  },
+  others: [other('a', '', timeline('old')), other('b', '', timeline('old'))],
+});
+
+test('what to do comes first, then the verdict and the table, then the rest', () => {
+  const found = { no_quorum: '', disk_slow: '' };
+  assert.match(
+    ofCluster(answer('a', { ...leaderless('a'), found })),
+    /^There is no quorum.*\n--force-new-cluster-once=a@2.9\n\nCRITICAL no_quorum\n.*\n\nVerdict: a verdict\n┌.*┘\nTimeline: .*\n\nWARNING disk_slow\n/s,
+  );
+});
+
+test('the timeline is shown with its kind, time and parent', () => {
+  const lineOf = (shown: Differences['timeline']) =>
+    /^Timeline.*/m.exec(ofEndpoint(answer('a', { timeline: shown })))?.[0];
+  assert.equal(
+    lineOf(RESTORED),
+    'Timeline: new (restore at revision 5, 2026-12-17T09:30:00Z; parent old)',
+  );
+  for (const unixMs of [0, 2 ** 53 - 1])
+    assert.equal(
+      lineOf({ ...timeline(''), unixMs }),
+      'Timeline: no id yet (bootstrap at revision 5)',
+    );
+  assert.equal(lineOf(undefined), undefined);
+});
+
+test('each of two timelines gets its steps once: listed members are replaced, others are added', () => {
+  assert.deepEqual(
+    stepsIn(ofCluster(answer('a', MEETS_C), answer('b', MEETS_C), restoredC)).slice(2),
+    [
+      '',
+      'To keep the data of a, b (timeline old):',
+      '  1. Stop c at http://c:2380.',
+      '     This gives up timeline new (restore at revision 5, 2026-12-17T09:30:00Z; parent old).',
+      '  2. Run this with the endpoint a:2379:',
+      'kvorum member replace c --peer-urls=http://c:2380',
+      '  3. While the command waits, give that member the printed settings, move its data aside, and start it.',
+      '',
+      'To keep the data of c (timeline new):',
+      '  1. Stop a at http://a:2380, b at http://b:2380.',
+      '     This gives up timeline old (bootstrap at revision 5, 2026-12-17T09:30:00Z).',
+      '  2. Run these, one at a time, with the endpoint c:2379:',
+      'kvorum member add a --peer-urls=http://a:2380 --auto-promote',
+      'kvorum member add b --peer-urls=http://b:2380 --auto-promote',
+      '     After "unhealthy cluster", wait five seconds and repeat the command.',
+      '  3. While the command waits, give that member the printed settings, move its data aside, and start it.',
+    ],
+  );
+});
+
+test('one side alone gives its own steps, and says where to get the others', () => {
+  const text = ofEndpoint(restoredC);
+  assert.match(
+    text,
+    /^kvorum member add NAME --peer-urls=http:\/\/b:2380 --auto-promote\n.*place of NAME/m,
+  );
+  assert.match(
+    text,
+    /^To keep the data of the member at http:\/\/a:2380, .* instead:\n.*status --cluster/m,
+  );
+});
+
+test('a side without a quorum is forced, and only as a step of its choice', () => {
+  const text = ofCluster(answer('a', { ...MEETS_C, ...leaderless('a') }), restoredC);
+  const [, ours = ''] = stepsIn(text).join('\n').split('\n\n');
+  assert.match(
+    ours,
+    /^To keep the data of a .*1\. Stop c .*a has the newest log.*\n--force-new-cluster-once=a@2.9\n/s,
+  );
+  assert.doesNotMatch(ours, /kvorum member/);
+  assert.equal(text.match(/--force-new-cluster-once/g)?.length, 1);
+});
+
+test('without --cluster, a side without a quorum gets neither a command nor a setting', () => {
+  const text = ofEndpoint(answer('a', { ...MEETS_C, ...leaderless('a') }));
+  assert.match(text, /2\. This side has no quorum.*status --cluster/);
+  assert.doesNotMatch(text, /kvorum member|force-new/);
+});
+
+test('beside a forced survivor, no second one is forced until that is stopped', () => {
+  const forced = answer('c', {
+    listed: 'c',
+    leaderId: 'c',
+    timeline: timeline('new', 'force', 'old'),
+  });
+  const text = ofCluster(answer('a', { ...MEETS_C, ...leaderless('a') }), forced);
+  assert.match(text, /1\. Stop c .*2\. This side has no quorum/s);
+  assert.doesNotMatch(text, /force-new/);
+});
+
+test('a restricted answer gives no command without its URL', () => {
+  const text = ofEndpoint(
+    answer('a', { ...MEETS_C, others: [{ ...other('c', ''), peerUrls: [] }] }),
+  );
+  assert.match(text, /The steps need .* the role root/);
+  assert.doesNotMatch(text, /kvorum member/);
+});
+
+test("a member's name stays text, for the shell and for the command", () => {
+  const wordsFor = (name: string): string[] => {
+    const text = ofEndpoint(answer('a', { ...MEETS_C, others: [other('c', name)] }));
+    const [command, ...more] = text.match(/^kvorum .*/gm) ?? [];
+    assert.deepEqual(more, []);
+    const script = `kvorum() { printf '%s\\n' "$@"; }; ${command}`;
+    return execFileSync('sh', ['-c', script], { encoding: 'utf8' }).split('\n').slice(2, -1);
+  };
+  const urls = '--peer-urls=http://c:2380';
+  assert.deepEqual(wordsFor("it's $(echo c); *"), ["it's $(echo c); *", urls]);
+  assert.deepEqual(wordsFor('--help'), [urls, '--', '--help']);
+  assert.deepEqual(wordsFor('c\nkvorum version'), ['c\\x0akvorum version', urls]);
+});
+
+const PAIR = { listed: 'ab', learner: 'b', found: { no_leader: '' } };
+const rolledBack = answer('a', { ...leaderless('a'), ...PAIR, lacksEntriesOf: 'b' });
+
+test("a voter that lacks a learner's entries is the cause, and the learner is forced", () => {
+  assert.deepEqual(
+    stepsIn(ofCluster(rolledBack, answer('b', { ...leaderless('b', 10), ...PAIR }))),
+    [
+      'No leader is elected, because committed entries are missing on a. The learner b has the newest log:',
+      '  b: term 2, index 10 (learner)',
+      '  a: term 2, index 9',
+      'To give those entries up, stop b. To keep them, unless a voter that has them can return, force a new cluster on b. Follow docs/emergencies.md, "The quorum is lost".',
+      'The setting for /etc/default/etcd on b:',
+      'ETCD_FORCE_NEW_CLUSTER_ONCE=b@2.10',
+      'The same as a flag, for a manifest:',
+      '--force-new-cluster-once=b@2.10',
+    ],
+  );
+});
+
+test('the cause is also named if the learner was not asked', () => {
+  const text = ofEndpoint(rolledBack);
+  assert.match(text, /^a does not campaign, because it lacks committed entries that b has/);
+  assert.doesNotMatch(text, /force-new/);
+});
