@@ -1,6 +1,14 @@
 /** The pages for emergencies, run to the letter on machines whose root is a directory and whose systemd is a small script. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,6 +19,7 @@ import { freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { sampled, UNLESS_FULL } from '../support/size.js';
+import { waitUntil } from '../support/wait.js';
 import { examplesOf, type Step } from './examples.js';
 import { assertOneCluster, type Host, MOMENT, recipeIn, UNDER_SYSTEMD } from './recipes.js';
 import { Shell } from './shell.js';
@@ -187,6 +196,75 @@ test('one machine is restored, and the others join it', { skip: UNLESS_FULL }, a
   await UNDER_SYSTEMD.restoreOne(second, [first, third]);
   for (const other of [first, third]) await UNDER_SYSTEMD.add(second, other);
   await assertRecovered([first, second, third]);
+});
+
+/** Restores the third of three members alone from a snapshot. Each side then writes the key `side`. */
+async function splitCluster(cleanup: Cleanup): Promise<[Machine, Machine, Machine]> {
+  const [first, second, third] = await startCluster(cleanup);
+  await third.run('kvorum snapshot save backup.db');
+  await third.run(LOSE_DISK);
+  await third.run(
+    'etcdutl snapshot restore backup.db --data-dir /var/lib/etcd/default --name master3 ' +
+      `--initial-cluster master3=${third.peerUrl} --initial-advertise-peer-urls ${third.peerUrl}`,
+  );
+  await third.run('systemctl start etcd');
+  for (const { name, run } of [first, third]) await run(`kvorum put side ${name}`);
+  return [first, second, third];
+}
+
+/** Follows what `status` prints beside `asked` for keeping the side of `kept`. */
+async function settle(asked: Machine, kept: Machine, unwanted: readonly Machine[]): Promise<void> {
+  let output = '';
+  let commands: string[] = [];
+  await waitUntil(
+    () => `a command for each unwanted member in:\n${output}`,
+    async () => {
+      ({ stdout: output } = await asked.attempt('kvorum status --cluster'));
+      const title = new RegExp(`^To keep the data of .*${kept.name}.* \\(timeline \\w+\\):`);
+      const steps = output.split('\n\n').find((paragraph) => title.test(paragraph));
+      commands = steps?.match(/^kvorum .*/gm) ?? [];
+      return commands.length === unwanted.length;
+    },
+  );
+  for (const machine of unwanted) await machine.run('systemctl disable --now etcd');
+  for (const machine of unwanted) {
+    const command = commands.find((each) => each.includes(machine.peerUrl)) ?? assert.fail(output);
+    const repeated = `until ${command} &> printed; do grep -q 'unhealthy cluster' printed || exit 1; sleep 5; done`;
+    await kept.run(`: > printed; (${repeated}) & settling=$!`);
+    const printed = join(kept.root, 'printed');
+    const read = (): string => readFileSync(printed, 'utf8');
+    await waitUntil(read, () => read().includes('ETCD_INITIAL_CLUSTER_STATE'));
+    const settings = read().match(/^ETCD_.*/gm) ?? [];
+    appendFileSync(join(machine.root, 'etc/default/etcd'), `\n${settings.join('\n')}\n`);
+    await machine.run(
+      'mv /var/lib/etcd/default /var/lib/etcd/before && systemctl enable --now etcd',
+    );
+    await kept.run('wait $settling || { cat printed; false; }');
+  }
+}
+
+async function assertKept(kept: Machine, machines: readonly Machine[]): Promise<void> {
+  await assertOneCluster(machines);
+  for (const { run } of machines)
+    assert.equal(await run('kvorum get side'), `side\n${kept.name}\n`);
+  assert.doesNotMatch(
+    await kept.run('kvorum status --cluster'),
+    /To keep|other_history|different_clusters/,
+  );
+}
+
+test('of two timelines, the printed steps keep that of the majority', async (context) => {
+  const [first, second, third] = await splitCluster(context);
+  await settle(first, first, [third]);
+  await assertKept(first, [first, second, third]);
+});
+
+test('of two timelines, the printed steps keep the restored one', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const [first, second, third] = await splitCluster(context);
+  await settle(first, third, [first, second]);
+  await assertKept(third, [first, second, third]);
 });
 
 /** Gives the machine the certificates and users of the page about security. */
