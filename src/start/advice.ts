@@ -42,7 +42,7 @@ export async function adviceFor(
       'with the URL of the backup that it follows: ' +
       `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
     replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
-    return: `to bring it back, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
+    return: `to bring it back while the others have a quorum, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
     unmark: `if the members that have removed it are lost or stopped for good, run: ${shellLine('rm', layout.removedMark)}`,
     'keep-outdated': outdatedAdvice(options, unixMs, true),
     force:
@@ -242,9 +242,13 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
  */
 export function outdatedAdvice(options: AdviceOptions, unixMs: number, isMarked: boolean): string {
   const unmark = `, and run: ${shellLine('rm', layoutOf(options.dataDir).removedMark)}`;
+  const situation = { hasLog: true, unixMs };
+  // A cluster that was restored on one machine does not list this member, so there is none to replace.
+  const add = joinAdvice('add', options, `${setAside(options, situation)} && `);
   return (
     `to continue with the data of this one, stop the others for good${isMarked ? unmark : ''}; ` +
-    `to continue with the data of the others, ${replaceAdvice(options, { hasLog: true, unixMs })}`
+    `to continue with the data of the others, once they have a quorum, ${replaceAdvice(options, situation)}; ` +
+    `if they do not list it, ${add}`
   );
 }
 

@@ -217,7 +217,7 @@ function planAtAddress(
   const advice =
     `it advertises ${advertised}, but its cluster has it at ${known}. If it has not moved, correct ` +
     `--initial-advertise-peer-urls; if all members have new addresses, ${move}; ` +
-    `if only this one has, run: kvorum member update ${id} --peer-urls=${advertised}`;
+    `if only this one has, and the others have a quorum, run: kvorum member update ${id} --peer-urls=${advertised}`;
   // In a cluster of one, a wrong peer URL does no harm.
   return {
     ...plan,

@@ -293,7 +293,8 @@ export class TimelineGuard implements MessageGuard {
     // Until it leads, the entry that adds the sender may not be applied yet.
     if (!driver.isLeader && !isJustRestored) return;
     const own = ownSideOf(this.#data, this.#options, this.#judge.lastWriteUnixMs);
-    const isEmpty = state.store.revision === EMPTY_REVISION && !state.auth.isEnabled;
+    const hasOwnUsers = state.auth.isEnabled && !this.#options.initialRootPasswordFile;
+    const isEmpty = state.store.revision === EMPTY_REVISION && !hasOwnUsers;
     const unused = isJustRestored ? 'restored' : isEmpty ? 'empty' : undefined;
     const other = { timeline: undefined, beganUnixMs: 0, hasWrites: false };
     const hasLeader = FROM_LEADERS.has(type);

@@ -7,7 +7,7 @@ import type { Publisher } from '../server/membership/publisher.js';
 import type { ServerOptions } from '../server/options.js';
 import type { PeerLink } from '../server/peer-link.js';
 import type { RaftDriver } from '../server/replication/raft-driver.js';
-import { EMPTY_ORIGIN } from './facts.js';
+import { EMPTY_ORIGIN, plainOrigin } from './facts.js';
 import { DEFAULT_TOKEN } from './identity.js';
 import type { OwnData } from './landmarks.js';
 import type { PeerTimelines } from './peer-timelines.js';
@@ -113,8 +113,9 @@ export class TimelineKeeper {
     const { log, state } = this.#data;
     const { store, backend, cluster } = state;
     const { revision } = store;
-    const begun =
-      fork ?? forkOf(undefined, log.origin === EMPTY_ORIGIN ? 'bootstrap' : 'upgrade', 0);
+    // An initial member that began empty may since have got the data of a restored one.
+    const isEmpty = plainOrigin(log.origin) === EMPTY_ORIGIN && cluster.restoredRevision === 0;
+    const begun = fork ?? forkOf(undefined, isEmpty ? 'bootstrap' : 'upgrade', 0);
     // After the first write, the present time is no longer the time at which it began.
     const isLate =
       ['bootstrap', 'restore'].includes(begun.kind) &&

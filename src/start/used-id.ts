@@ -58,9 +58,10 @@ export async function refuseIfUsed(
 export function usedIdError({ id, peerUrls }: ListedMember): BootstrapError {
   const name = formatId(id);
   return new BootstrapError(
-    `member ${name} has already been bootstrapped, and its data is gone: remove it with ` +
+    `member ${name} has already been bootstrapped, and its data is gone: if the others have a quorum, remove it with ` +
       `"etcdctl member remove ${name}", add it again with "etcdctl member add", and start it with ` +
-      `--initial-cluster-state=existing; or in one step, ${joinAdvice('replace', { name, advertisePeerUrls: peerUrls })}`,
+      `--initial-cluster-state=existing; or in one step, ${joinAdvice('replace', { name, advertisePeerUrls: peerUrls })}; ` +
+      'if they have none, see "kvorum status --cluster" there',
   );
 }
 
