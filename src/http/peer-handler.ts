@@ -131,6 +131,7 @@ export class BlankPeerHandler {
   readonly #serve: (handler: RequestListener) => void;
   readonly #calls = new Map<bigint, Call>();
   #standing: Standing | undefined;
+  #isListening = false;
 
   /** `serve` is called at the first announcement. A member with data makes one only at a new address. */
   constructor(serve: (handler: RequestListener) => void) {
@@ -143,16 +144,21 @@ export class BlankPeerHandler {
   }
 
   announce(standing: Standing): void {
-    const isFirst = this.#standing === undefined;
     this.#standing = standing;
-    if (!isFirst) return;
-    const answer = kvorumAnswerer(() => encodeStanding(this.#standing ?? standing));
+    this.listen();
+  }
+
+  /** Notes who calls. Until the first announcement, this member counts as silent to them. */
+  listen(): void {
+    if (this.#isListening) return;
+    this.#isListening = true;
     this.#serve((request, response) => {
       // The next request may be for the member itself.
       response.setHeader('Connection', 'close');
       this.#note(callOf(request.headers));
-      if (request.url === STANDING_PATH) {
-        answer(request, response, STANDING_PATH);
+      const standing = this.#standing;
+      if (request.url === STANDING_PATH && standing !== undefined) {
+        kvorumAnswerer(() => encodeStanding(standing))(request, response, STANDING_PATH);
         return;
       }
       request.resume();

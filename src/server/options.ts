@@ -128,7 +128,11 @@ export interface ServerDependencies {
   /** The file system for WAL and snapshot files (default: the operating system's). */
   readonly disk?: Disk;
   /** Answers other members before this one is open. `autoReplace` and `restorer` need it. */
-  readonly announcer?: { announce(standing: Standing): void; readonly calls?: readonly Call[] };
+  readonly announcer?: {
+    announce(standing: Standing): void;
+    listen?(): void;
+    readonly calls?: readonly Call[];
+  };
   /** Provides the data with which a new cluster begins. */
   readonly restorer?: Restorer;
   /** The location of `--backup-url`. */

@@ -51,6 +51,8 @@ export interface MessageGuard {
   admit(messages: readonly Message[]): readonly Message[];
   admitSnapshot(message: Message): Promise<boolean>;
   isOther(id: NodeId): boolean;
+  /** Brings {@link isOther} up to date, as far as that member answers. */
+  identify(id: NodeId): Promise<void>;
   /** This member reports that the local one was removed from the cluster. */
   removedBy(id: NodeId): void;
 }
@@ -231,6 +233,10 @@ export class PeerLink {
 
   isOfOtherHistory(id: NodeId): boolean {
     return this.#guard?.isOther(id) === true;
+  }
+
+  async identify(id: NodeId): Promise<void> {
+    await this.#guard?.identify(id);
   }
 
   /** Resolves when nothing is being sent or received. Close the scope first. */

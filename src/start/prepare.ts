@@ -162,8 +162,9 @@ async function beginMember(
 async function joinByAny(start: Start): Promise<Joining> {
   const { options, flags, queries, logger, scope, announcer } = start;
   const findCallers = async (): Promise<string[]> => {
-    if (announcer === undefined) return [];
-    announceOrigin('', start);
+    if (announcer?.listen === undefined) return [];
+    // An answer without data would count as consent to bootstrap an empty cluster.
+    announcer.listen();
     await scope.sleep(Math.max(options.listenForCallsMs ?? 0, MIN_LISTEN_MS));
     return callerUrls(start);
   };

@@ -94,6 +94,13 @@ export class TimelineGuard implements MessageGuard {
     return this.known.find(id)?.isOther === true;
   }
 
+  async identify(id: NodeId): Promise<void> {
+    const peer = this.known.of(id);
+    const isSettled =
+      this.#trustOf(peer).level === 'full' && this.#dependencies.peers.isConnected(id);
+    if (this.#hasData && !isSettled) await this.known.askAll([peer]);
+  }
+
   /** The member whose committed entries keep this one from campaigning. */
   get heldBackBy(): NodeId | undefined {
     return this.#judge.lacked?.memberId;

@@ -354,3 +354,32 @@ for (const isAlive of [false, true]) {
     assert.equal(cluster.witness?.record?.members.length, Number(isAlive));
   });
 }
+
+test('a member that starts on other data during a corruption check raises no alarm', async () => {
+  const cluster = await serving({ server: { corruptCheckTimeMs: 20, preVote: true } });
+  const old = cluster.c.disk;
+  await writeMany(cluster, 'k');
+  cluster.isSplit = true;
+  for (const machine of cluster.machines) machine.loseDisk();
+  const { a, b, c } = cluster;
+  await start(cluster, a, b);
+  c.disk = old;
+  c.start();
+  await cluster.run(2000);
+  assert.deepEqual(othersAt(a), [c.peerUrl]);
+  await cluster.put('later');
+});
+
+test('control planes that only join are no consent to begin empty', async () => {
+  const cluster = await upgraded({ backup: 'saves', ...LISTENS });
+  const { a, b, c, machines } = cluster;
+  const initialMembers = machines.flatMap((machine) => alone(machine).initialMembers);
+  b.configure({ initialClusterState: 'existing', initialMembers: initialMembers.slice(0, 2) });
+  c.configure({ initialClusterState: 'existing', initialMembers });
+  for (const machine of machines) machine.loseDisk();
+  for (let restarts = 0; restarts < 60; restarts++) {
+    cluster.startAll();
+    await cluster.run(500);
+  }
+  assert.equal(a.server, undefined);
+});

@@ -27,7 +27,7 @@ export function hashRefusal(error: unknown): HashRefusal {
 export interface PeerHashesDependencies {
   readonly cluster: Pick<Cluster, 'membersExcept' | 'clusterId'>;
   readonly queries: Pick<ClusterQueries, 'hashKv'>;
-  readonly peers?: Pick<PeerLink, 'isOfOtherHistory'>;
+  readonly peers?: Pick<PeerLink, 'isOfOtherHistory' | 'identify'>;
   readonly logger: Logger;
 }
 
@@ -52,14 +52,20 @@ export class PeerHashes {
 
   /** Sends the request to the member's URLs, one after the other. */
   async #ask(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
-    const { queries, cluster } = this.#dependencies;
-    if (this.#dependencies.peers?.isOfOtherHistory(peer.id))
-      return { peer, hash: undefined, error: new Error('its data is from another timeline') };
+    const { queries, cluster, peers } = this.#dependencies;
+    const ignored = (): PeerHash | undefined =>
+      peers?.isOfOtherHistory(peer.id)
+        ? { peer, hash: undefined, error: new Error('its data is from another timeline') }
+        : undefined;
+    const known = ignored();
+    if (known !== undefined) return known;
     let lastError: unknown;
     for (const url of peer.peerUrls) {
       try {
         const hash = await queries.hashKv(url, cluster.clusterId, revision, timeoutMs);
-        return { peer, hash, error: undefined };
+        // It may have just started on other data, which is no corruption of this cluster.
+        await peers?.identify(peer.id);
+        return ignored() ?? { peer, hash, error: undefined };
       } catch (error) {
         lastError = error;
         this.#logger.warn('failed hash kv request', {
