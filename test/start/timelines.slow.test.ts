@@ -381,5 +381,5 @@ test('control planes that only join are no consent to begin empty', async () => 
     cluster.startAll();
     await cluster.run(500);
   }
-  assert.equal(a.server, undefined);
+  assert.ok(a.server === undefined, 'it has bootstrapped');
 });
