@@ -416,6 +416,15 @@ export class SimMachine {
     this.start();
   }
 
+  /** The member's process stands still until {@link resume}. */
+  pause(): void {
+    for (const life of [this.#life, this.#process?.life]) life?.hold();
+  }
+
+  resume(): void {
+    for (const life of [this.#life, this.#process?.life]) life?.goOn();
+  }
+
   /** The machine loses power. */
   losePower(): void {
     this.kill();

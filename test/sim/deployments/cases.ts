@@ -1,78 +1,221 @@
-/** What can happen to three machines, in each deployment. */
-import type { Dice } from '../../support/dice.js';
+/** What can happen to the machines of each deployment. */
+import { Dice } from '../../support/dice.js';
 
 /**
+ * Each deployment has a letter for each machine. Machines with the same letter are alike.
+ *
  * - `kubeadm init`: one control plane.
  * - `kubeadm join`: three. The first lists only itself, each other one those that were there before it.
  * - `kubeadm upgrade`: three, of which each lists only itself, with the state `new`.
  * - `unit`: three initial members under `deploy/etcd.service`.
  * - `chart`: `--cluster-size=3`. Its backup is also its `--initial-restore-url`.
  */
-export const DEPLOYMENTS = [
-  'kubeadm init',
-  'kubeadm join',
-  'kubeadm upgrade',
-  'unit',
-  'chart',
-] as const;
-export type Deployment = (typeof DEPLOYMENTS)[number];
+const MACHINES = {
+  'kubeadm init': 'a',
+  'kubeadm join': 'abc',
+  'kubeadm upgrade': 'abb',
+  'kubeadm with a witness': 'ab',
+  unit: 'aaa',
+  'unit with a witness': 'aa',
+  'unit of one and a learner': 'ab',
+  chart: 'aaa',
+} as const;
+export type Deployment = keyof typeof MACHINES;
+const DEPLOYMENTS = Object.keys(MACHINES) as Deployment[];
 
+export interface Fate {
+  readonly disk: 'kept' | 'lost' | 'older';
+  readonly machine: 'up' | 'late' | 'gone';
+}
+
+const KEPT_UP: Fate = { disk: 'kept', machine: 'up' };
+const KEPT_LATE: Fate = { disk: 'kept', machine: 'late' };
+const LOST_UP: Fate = { disk: 'lost', machine: 'up' };
 /** A machine that is gone never comes back, so its disk does not matter. */
-const FATES = [
+const FATES: readonly Fate[] = [
   ...(['kept', 'lost', 'older'] as const).flatMap((disk) =>
     (['up', 'late'] as const).map((machine) => ({ disk, machine })),
   ),
   { disk: 'lost', machine: 'gone' },
-] as const;
-export type Fate = (typeof FATES)[number];
+];
+
+/** Where a late machine is that has kept its disk. Those that are cut off still reach each other. */
+const ABSENCES = ['off', 'paused', 'cut off'] as const;
+/** Where clients write during an emergency: on timelines from before it, or on those that begin in it. */
+const WRITES = ['none', 'old', 'new', 'both'] as const;
 
 export interface Disaster {
   readonly fates: readonly Fate[];
-  /** `go on`: with the quorum, or else with the best survivor, or else with the backup. */
-  readonly recipe: 'go on' | 'restore';
+  /**
+   * - `go on`: with the quorum, or else with the best survivor, or else with the backup.
+   * - `begin again`: the operator has wiped the machines, and wants the empty cluster.
+   * - `test restore`: the machine that loses its disk gets a restore, which is forgotten. Then the power fails.
+   */
+  readonly recipe: 'go on' | 'restore' | 'begin again' | 'test restore' | 'test restore of a copy';
+  readonly absence: (typeof ABSENCES)[number];
+  readonly writes: (typeof WRITES)[number];
+  /** The late machines boot so long after the others, before any operator comes. */
+  readonly lateMs?: number;
 }
 
-export interface Case {
-  readonly deployment: Deployment;
+/** How the cluster was before its first disaster. */
+export interface Past {
   readonly hasBackup: boolean;
+  /** It has had many elections, and its WAL is truncated. */
+  readonly isAged: boolean;
+  readonly hasOwnToken: boolean;
+  /** The first with new settings, or all with those that they had. */
+  readonly replaced: 'none' | 'first' | 'all';
+  /** The last machine is a learner. */
+  readonly hasLearner: boolean;
+}
+
+export interface Case extends Past {
+  readonly deployment: Deployment;
   readonly disasters: readonly Disaster[];
 }
 
-export const sizeOf = (deployment: Deployment): number => (deployment === 'kubeadm init' ? 1 : 3);
+export const hasWitness = (deployment: Deployment): boolean => deployment.endsWith('witness');
 
-const combinations = (length: number): Fate[][] =>
-  length === 0
-    ? [[]]
-    : combinations(length - 1).flatMap((some) => FATES.map((fate) => [...some, fate]));
+/** One of each set of combinations that differ only in the order of machines that are alike. */
+function combinations(letters: string, fates: readonly Fate[]): Fate[][] {
+  if (letters === '') return [[]];
+  const isAlike = letters.at(-1) === letters.at(-2);
+  return combinations(letters.slice(0, -1), fates).flatMap((some) =>
+    fates.slice(isAlike ? fates.indexOf(some.at(-1) as Fate) : 0).map((fate) => [...some, fate]),
+  );
+}
+
+/** What a case fixes. Its other dimensions are drawn. */
+type Outline = Pick<Case, 'deployment' | 'hasBackup'> &
+  Pick<Disaster, 'fates' | 'recipe'> &
+  Partial<Past & Disaster>;
+
+function everyFate(deployment: Deployment): Outline[] {
+  // docs/witness.md forbids older copies of disks.
+  const fates = FATES.filter(({ disk }) => disk !== 'older' || !hasWitness(deployment));
+  return combinations(MACHINES[deployment], fates).flatMap((fates): Outline[] => [
+    { deployment, hasBackup: false, fates, recipe: 'go on' },
+    { deployment, hasBackup: true, fates, recipe: 'go on' },
+    { deployment, hasBackup: true, fates, recipe: 'restore' },
+  ]);
+}
+
+/** One machine has the first fate, and the others have the second. */
+const oneApart = (deployment: Deployment, one: Fate, others: Fate): Fate[][] =>
+  combinations(MACHINES[deployment], [one, others]).filter(
+    (fates) => fates.filter((fate) => fate === one).length === 1,
+  );
+
+const withAnyWrites = (outline: Outline): Outline[] =>
+  WRITES.map((writes) => ({ ...outline, writes }));
+
+/** The disasters in which two timelines meet that can both serve. They get all kinds of writes. */
+function meetings(deployment: Deployment): Outline[] {
+  const majorityReturns = oneApart(deployment, KEPT_UP, KEPT_LATE).flatMap((fates) =>
+    ABSENCES.flatMap((absence): Outline[] => [
+      { deployment, hasBackup: false, fates, recipe: 'go on', absence },
+      { deployment, hasBackup: true, fates, recipe: 'restore', absence },
+    ]),
+  );
+  if (hasWitness(deployment)) return majorityReturns.flatMap(withAnyWrites);
+  const wipes = oneApart(deployment, KEPT_LATE, LOST_UP).flatMap((fates) =>
+    [true, false].map((isAged): Outline => {
+      return { deployment, hasBackup: false, fates, recipe: 'begin again', isAged };
+    }),
+  );
+  const testRestores = oneApart(deployment, LOST_UP, KEPT_UP).flatMap((fates): Outline[] => [
+    { deployment, hasBackup: true, fates, recipe: 'test restore' },
+    { deployment, hasBackup: true, fates, recipe: 'test restore of a copy' },
+  ]);
+  return [...majorityReturns, ...wipes, ...testRestores].flatMap(withAnyWrites);
+}
+
+/** Two empty initial members are up just before the survivor: from their first question to their first leader. */
+const CLOSE_STARTS = Array.from({ length: 40 }, (_, step): Outline => {
+  const fates = [KEPT_LATE, LOST_UP, LOST_UP];
+  const fixed = {
+    absence: 'off',
+    writes: 'both',
+    replaced: 'none',
+    lateMs: 1000 + 50 * step,
+  } as const;
+  return { deployment: 'unit', hasBackup: false, fates, recipe: 'go on', ...fixed };
+});
+
+/** Draws each dimension that the outline leaves open, independently of the others. */
+function fillIn(outline: Outline, dice: Dice): Case {
+  const { deployment, hasBackup, recipe, lateMs } = outline;
+  const letters = MACHINES[deployment];
+  const mayGetLearner = letters.length !== 2 && deployment !== 'chart';
+  const getsLearner = mayGetLearner && lateMs === undefined && dice.once(8);
+  // Those that are alike take their fates in any order.
+  const first = letters.indexOf(letters.at(-1) as string);
+  const alike = outline.fates.slice(first);
+  const turn = dice.below(alike.length);
+  const fates = [...outline.fates.slice(0, first), ...alike.slice(turn), ...alike.slice(0, turn)];
+  if (getsLearner) fates.push(recipe === 'begin again' ? KEPT_LATE : dice.oneOf(FATES));
+  const mayReplace = letters.length === 3 || hasWitness(deployment);
+  const drawn = {
+    isAged: dice.once(3),
+    hasOwnToken: dice.once(2),
+    replaced: mayReplace ? dice.weighted({ none: 6, first: 1, all: 1 }) : 'none',
+    absence: dice.oneOf(ABSENCES),
+    writes: dice.oneOf(WRITES),
+  } as const;
+  const { isAged, hasOwnToken, replaced, absence, writes } = { ...drawn, ...outline };
+  return {
+    ...{ deployment, hasBackup, isAged, hasOwnToken, replaced },
+    hasLearner: getsLearner || deployment.endsWith('learner'),
+    disasters: [{ fates, recipe, absence, writes, ...(lateMs !== undefined && { lateMs }) }],
+  };
+}
+
+const MEETING_DEPLOYMENTS = [
+  'kubeadm join',
+  'kubeadm upgrade',
+  'kubeadm with a witness',
+  'unit',
+  'unit with a witness',
+] as const;
 
 /** Every case with one disaster. */
-export const ALL_CASES: readonly Case[] = DEPLOYMENTS.flatMap((deployment) =>
-  combinations(sizeOf(deployment)).flatMap((fates): Case[] => [
-    { deployment, hasBackup: false, disasters: [{ fates, recipe: 'go on' }] },
-    { deployment, hasBackup: true, disasters: [{ fates, recipe: 'go on' }] },
-    { deployment, hasBackup: true, disasters: [{ fates, recipe: 'restore' }] },
-  ]),
-);
+export const ALL_CASES: readonly Case[] = [
+  ...DEPLOYMENTS.flatMap(everyFate),
+  ...MEETING_DEPLOYMENTS.flatMap(meetings),
+  ...CLOSE_STARTS,
+].map((outline, number) => fillIn(outline, new Dice(`case ${number}`)));
 
 /** Several disasters, each of which meets the flags and files that the one before has left. */
 export function drawCase(dice: Dice): Case {
-  const first = dice.pick(ALL_CASES) as Case;
-  const { deployment, hasBackup } = first;
+  const first = dice.oneOf(ALL_CASES);
   const alike = ALL_CASES.filter(
-    (each) => each.deployment === deployment && each.hasBackup === hasBackup,
+    ({ deployment, hasBackup, hasLearner }) =>
+      deployment === first.deployment &&
+      hasBackup === first.hasBackup &&
+      hasLearner === first.hasLearner,
   );
-  const later = Array.from(
-    { length: dice.between(1, 2) },
-    () => (dice.pick(alike) as Case).disasters,
-  );
-  return { deployment, hasBackup, disasters: [...first.disasters, ...later.flat()] };
+  const later = Array.from({ length: dice.between(1, 2) }, () => dice.oneOf(alike).disasters);
+  return { ...first, disasters: [...first.disasters, ...later.flat()] };
 }
 
-export function describeCase({ deployment, hasBackup, disasters }: Case): string {
-  const fateText = ({ disk, machine }: Fate): string =>
-    machine === 'gone' ? machine : `${disk} ${machine}`;
-  const texts = disasters.map(
-    ({ fates, recipe }) => `${fates.map(fateText).join(', ')}: ${recipe}`,
-  );
-  return `${deployment}${hasBackup ? ' with a backup' : ''}; ${texts.join('; ')}`;
+function describeDisaster({ fates, recipe, absence, writes, lateMs }: Disaster): string {
+  const late = lateMs === undefined ? absence : `${lateMs} ms late`;
+  const fateText = ({ disk, machine }: Fate): string => {
+    if (machine === 'gone') return machine;
+    return `${disk} ${disk === 'kept' && machine === 'late' ? late : machine}`;
+  };
+  return `${fates.map(fateText).join(', ')}: ${recipe}, writes: ${writes}`;
+}
+
+export function describeCase(played: Case): string {
+  const traits = [
+    played.deployment,
+    played.hasBackup && 'backup',
+    played.isAged && 'aged',
+    played.hasOwnToken && 'own token',
+    played.replaced !== 'none' && `${played.replaced} replaced`,
+    played.hasLearner && 'learner',
+  ];
+  return [traits.filter(Boolean).join(', '), ...played.disasters.map(describeDisaster)].join('; ');
 }

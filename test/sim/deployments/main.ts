@@ -4,6 +4,7 @@
  *     npm run sim:deployments                     every case, each once
  *     npm run sim:deployments -- --part 1/2       every other one, for one of two processes
  *     npm run sim:deployments -- --case 17        one again; --verbose: with what its members say
+ *     npm run sim:deployments -- --only paused    those whose description matches a regular expression
  *     npm run sim:deployments -- --minutes 20     new seeds, each with several disasters in a row
  *     npm run sim:deployments -- --seed 17        one of those again
  */
@@ -11,13 +12,14 @@ import { parseArgs } from 'node:util';
 import { silentLogger } from '../../../src/base/logger.js';
 import { Dice } from '../../support/dice.js';
 import { printer } from '../printer.js';
-import { ALL_CASES, type Case, drawCase } from './cases.js';
+import { ALL_CASES, type Case, describeCase, drawCase } from './cases.js';
 import { playCase } from './play.js';
 
 const { values } = parseArgs({
   options: {
     part: { type: 'string', default: '1/1' },
     case: { type: 'string' },
+    only: { type: 'string', default: '' },
     seed: { type: 'string' },
     minutes: { type: 'string' },
     verbose: { type: 'boolean', default: false },
@@ -34,10 +36,13 @@ function* chosen(): Generator<readonly [Case, number]> {
     return;
   }
   const [part = 1, parts = 1] = values.part.split('/').map(Number);
-  for (const [number, each] of ALL_CASES.entries()) {
-    if (values.case === undefined ? number % parts === part - 1 : number === Number(values.case))
-      yield [each, number];
-  }
+  const matching = [...ALL_CASES.entries()].filter(([number, each]) =>
+    values.case === undefined
+      ? new RegExp(values.only).test(describeCase(each))
+      : number === Number(values.case),
+  );
+  for (const [at, [number, each]] of matching.entries())
+    if (at % parts === part - 1) yield [each, number];
 }
 
 let [count, failures] = [0, 0];

@@ -1,4 +1,5 @@
 /** The steps of docs/emergencies.md, and of the chart's README. */
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../../src/base/layout.js';
 import { Cluster } from '../../../src/proto/generated/etcdserverpb.js';
@@ -6,22 +7,32 @@ import { makeDurableDirectory } from '../../../src/storage/make-directory.js';
 import { SimClient } from '../client.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import type { SimBucket } from '../recovery/bucket.js';
-import { Restore } from '../recovery/commands.js';
+import { type BootstrapFlags, Restore } from '../recovery/commands.js';
+import type { Books, Timeline } from './books.js';
 import { memberAt, type Site } from './site.js';
 
 const { memberList, memberRemove, memberAdd, memberPromote } = Cluster.methods;
-/** Between two steps: mostly long enough for the supervisor to restart whatever has ended. */
-const TYPING_MS = [500, 8000] as const;
-const REBOOT_PERCENT = 30;
+/** Between two steps. */
+const TYPING_MS = [100, 600] as const;
+/** Now and then, and after a reboot: mostly long enough for the supervisor to restart whatever has ended. */
+const THINKING_MS = [2000, 8000] as const;
+const THINKING_PERCENT = 15;
+const REBOOT_PERCENT = 20;
+/** How long the operator waits for a forced member, before beginning again at step 2. */
+const FORCING_MS = 15_000;
 
 export class Recipes {
   readonly #site: Site;
+  readonly #books: Books;
   /** No time passes between steps. */
   isScripted = false;
   #copies = 0;
+  /** What a test restore has changed. */
+  readonly #settingsToUndo = new Map<SimMachine, Partial<BootstrapFlags>>();
 
-  constructor(site: Site) {
+  constructor(site: Site, books: Books) {
     this.#site = site;
+    this.#books = books;
   }
 
   /** Time passes after each step. The page disables the unit, but here it starts again if its machine reboots. */
@@ -36,61 +47,121 @@ export class Recipes {
       stopped.losePower();
       stopped.enable();
     }
-    await site.scheduler.sleep(site.dice.between(...TYPING_MS));
+    const [fromMs, toMs] = reboots || site.dice.chance(THINKING_PERCENT) ? THINKING_MS : TYPING_MS;
+    await site.scheduler.sleep(site.dice.between(fromMs, toMs));
     if (reboots) stopped.disable();
   }
 
-  /** "The quorum is lost". The setting stays in place. */
-  async force(survivor: SimMachine, occasion: string): Promise<void> {
-    const all = this.#site.deployment === 'chart' ? this.#site.machines : [survivor];
-    await this.#step(`gives ${survivor.name} the setting ${occasion}`, () => {
-      for (const machine of all) machine.configure({ forceNewClusterOnce: occasion });
+  stop(machine: SimMachine): Promise<void> {
+    return this.#step(`stops ${machine.name}`, () => machine.disable());
+  }
+
+  /** What a member that has yielded prints as the way to go on with its data, once the others are stopped. */
+  async keepData(machine: SimMachine): Promise<void> {
+    const { removedMark } = layoutOf(DATA_DIR);
+    if (machine.disk.find(removedMark) === undefined) return;
+    await this.#step(`removes ${removedMark} on ${machine.name}`, () =>
+      machine.disk.lose(removedMark),
+    );
+  }
+
+  /** "The quorum is lost". Nothing is forced beside a leader, or while a majority has its data. */
+  async regainQuorum(survivors: () => readonly SimMachine[]): Promise<void> {
+    const site = this.#site;
+    const hasLeader = (): boolean =>
+      survivors().some(({ server, service }) => service && server?.isLeader);
+    await site.insist('the quorum is lost', async () => {
+      if (hasLeader()) return true;
+      const survivor = survivorToForce(survivors());
+      if (survivor === undefined) return false;
+      await this.#force(survivor);
+      return await site.waitFor(hasLeader, FORCING_MS);
     });
-    await this.#step(`restarts ${survivor.name}`, () => {
-      survivor.kill();
-      survivor.start();
+    this.#books.forced = undefined;
+  }
+
+  /** The setting stays in place. */
+  async #force(survivor: SimMachine): Promise<void> {
+    const site = this.#site;
+    const isChart = site.deployment === 'chart';
+    if (isChart) {
+      await this.deleteClaims(site.machines.filter((machine) => machine !== survivor));
+      await this.#restart(survivor);
+      await site.insist('the new pod', () => survivor.server !== undefined);
+    }
+    const { logEnd } = survivor.server ?? {};
+    if (logEnd === undefined) return;
+    this.#books.noteForcing(survivor, logEnd);
+    await this.#step(`gives ${survivor.name} the setting ${logEnd.occasion}`, () => {
+      for (const machine of isChart ? site.machines : [survivor])
+        machine.configure({ forceNewClusterOnce: logEnd.occasion });
+    });
+    await this.#restart(survivor);
+  }
+
+  #restart(machine: SimMachine): Promise<void> {
+    return this.#step(`restarts ${machine.name}`, () => {
+      machine.kill();
+      machine.start();
     });
   }
 
-  /** "Restore everything", on the machines that can be reached. Returns those that have the data. */
-  async restore(bucket: SimBucket, beforeRestore: () => void): Promise<readonly SimMachine[]> {
+  /** "Restore everything", on the machines that can be reached, or on new ones. */
+  async restore(bucket: SimBucket): Promise<void> {
     const site = this.#site;
-    const reached = site.running;
-    const areAlike = site.machines.every(
-      ({ options }) => options.initialMembers.length === site.machines.length,
-    );
-    const isWhole = !site.isKubeadm && areAlike && 2 * reached.length > site.machines.length;
-    const restored = isWhole ? reached : reached.slice(0, 1);
-    for (const machine of reached)
-      await this.#step(`stops ${machine.name}`, () => machine.disable());
+    if (site.reached.length === 0) for (const machine of site.machines) site.connect(machine);
+    const { reached } = site;
+    const first = reached[0] as SimMachine;
+    // Step 1: the list is the same everywhere, and a majority of its machines can be reached.
+    const namesAt = ({ options }: SimMachine) => options.initialMembers.map(({ name }) => name);
+    const isSame = reached.every((machine) => `${namesAt(machine)}` === `${namesAt(first)}`);
+    const isWhole = !site.isKubeadm && isSame && 2 * reached.length > namesAt(first).length;
+    for (const machine of reached) await this.stop(machine);
+    const flags = isWhole ? {} : { initialMembers: [memberAt(first)] };
+    this.#books.wanted = await this.#restoreOn(isWhole ? reached : [first], bucket, flags);
+  }
+
+  /** "Restore on one machine", while the others run. A copy gets a token of its own. */
+  async restoreForTest(machine: SimMachine, isCopy: boolean): Promise<void> {
+    const { bucket } = this.#site;
+    assert.ok(bucket);
+    const { initialClusterToken } = machine.options;
+    await this.stop(machine);
+    const token = isCopy ? { initialClusterToken: 'test' } : {};
+    machine.configure(token);
+    await this.#restoreOn([machine], bucket, { initialMembers: [memberAt(machine)] });
+    this.#settingsToUndo.set(machine, { initialClusterToken });
+  }
+
+  async #restoreOn(
+    machines: readonly SimMachine[],
+    bucket: SimBucket,
+    flags: Partial<BootstrapFlags>,
+  ): Promise<Timeline> {
     const guard = join(DATA_DIR, UNFINISHED_MEMBER);
-    for (const machine of restored) {
+    for (const machine of machines) {
       const addGuard = () =>
         machine.runCommand('backup restore', ({ disk }) => makeDurableDirectory(guard, disk));
       await this.#step(`creates ${guard} on ${machine.name}`, addGuard, machine);
     }
-    for (const machine of restored)
-      await this.#step(
-        `moves the data of ${machine.name} aside`,
-        () => this.#moveAside(machine),
-        machine,
-      );
+    for (const machine of machines) await this.#moveAside(machine, machine);
     const restore = new Restore(bucket);
-    beforeRestore();
-    for (const machine of restored) {
-      const flags = isWhole ? {} : { initialMembers: [memberAt(machine)] };
-      const run = (): Promise<void> =>
-        site.insist(`the restore of ${machine.name}`, () =>
+    const timeline = this.#books.beginRestore(machines[0]?.options.initialClusterToken ?? '');
+    for (const machine of machines) {
+      const run = async (): Promise<void> => {
+        await this.#site.insist(`the restore of ${machine.name}`, () =>
           restore.run(machine, flags).then(() => true),
         );
+        this.#books.noteRestored(machine, timeline);
+      };
       await this.#step(`restores ${machine.name}`, run, machine);
     }
-    for (const machine of restored)
+    for (const machine of machines)
       await this.#step(`starts ${machine.name}`, () => machine.enable());
-    return restored;
+    return timeline;
   }
 
-  /** The chart's way to a restore: all claims are deleted, and the pods get new volumes. */
+  /** The chart's pods get new volumes, on other nodes if theirs are out of reach. */
   async deleteClaims(machines: readonly SimMachine[]): Promise<void> {
     await this.#step(`deletes the claims and pods of ${machines.map(({ name }) => name)}`, () => {
       for (const machine of machines) machine.loseDisk();
@@ -98,93 +169,106 @@ export class Recipes {
     });
   }
 
-  /** What a member that waits prints as the way to begin empty. Returns the initial members. */
-  async beginEmpty(): Promise<readonly SimMachine[]> {
+  /** What a member that waits prints as the way to begin empty on these machines. */
+  async beginEmpty(machines: readonly SimMachine[]): Promise<void> {
     const site = this.#site;
-    const initialMachines = site.isKubeadm ? site.machines.slice(0, 1) : site.machines;
-    const initialClusterToken = `${site.machines[0]?.options.initialClusterToken}-new`;
+    const books = this.#books;
+    const initial = site.isKubeadm
+      ? machines.slice(0, 1)
+      : site.voters.filter((each) => machines.includes(each));
+    const first = initial[0] as SimMachine;
+    const initialClusterToken = `${first.options.initialClusterToken}-new`;
     await this.#step(`begins empty with the token ${initialClusterToken}`, () => {
-      for (const machine of site.machines) {
+      for (const machine of machines) {
         machine.disable();
         machine.configure({ initialClusterToken });
         // One that has never opened a store keeps what it has learned.
         if (machine.hasServed) machine.loseDisk();
       }
-      for (const machine of initialMachines) {
-        machine.configure({
-          initialClusterState: 'new',
-          initialMembers: initialMachines.map(memberAt),
-        });
+      for (const machine of initial) {
+        machine.configure({ initialClusterState: 'new', initialMembers: initial.map(memberAt) });
+        books.mayBootstrap.add(machine);
         site.boot(machine);
       }
     });
-    return initialMachines;
+    await site.insist('nobody begins', () => first.service !== undefined);
+    books.wanted = books.timelineOf(first);
   }
 
-  /** "One machine has lost its data directory": it joins at its next start, with the flags that it has. */
+  /** "One machine has lost its data": it joins at its next start, with the settings that it has. */
   async replace(machine: SimMachine, at: SimMachine): Promise<void> {
-    await this.#step(`replaces ${machine.name}`, () => this.#addLearner(machine, at));
+    await this.#step(`replaces ${machine.name}`, async () => {
+      await this.#remove(machine, at);
+      await this.#addLearner(machine, at);
+    });
     await this.#promote(machine, at);
   }
 
-  /** "Add the other machines". `kubeadm join` does the same. */
+  /** "Add the other machines", after `member remove` if the cluster lists it. `kubeadm join` does the same. */
   async add(machine: SimMachine, at: SimMachine): Promise<void> {
     const site = this.#site;
-    await this.#step(`stops ${machine.name}`, () => machine.disable());
-    await this.#step(`adds ${machine.name}`, () => this.#addLearner(machine, at));
-    const listed = site.machines.filter((each) => at.server?.cluster.members().some(isAt(each)));
-    const settings = {
-      initialClusterState: 'existing',
-      initialMembers: listed.map(memberAt),
-    } as const;
-    const stopped = site.running.includes(machine) ? machine : undefined;
-    await this.#step(
-      `gives ${machine.name} its settings`,
-      () => machine.configure(settings),
-      stopped,
-    );
-    // It may have joined at a reboot, and then its data is the right one.
-    const hasJoined =
-      machine.disk.find(layoutOf(DATA_DIR).walDirectory) !== undefined &&
-      this.#hasStarted(machine, at);
-    if (!hasJoined)
+    const stopped = site.reached.includes(machine) ? machine : undefined;
+    do {
+      await this.stop(machine);
+      await this.#step(`adds ${machine.name}`, async () => {
+        await this.#remove(machine, at);
+        await this.#addLearner(machine, at);
+      });
+      const listed = site.machines.filter((each) => at.server?.cluster.members().some(isAt(each)));
+      const settings = {
+        ...this.#settingsToUndo.get(machine),
+        initialClusterState: 'existing',
+        initialMembers: listed.map(memberAt),
+      } as const;
+      this.#settingsToUndo.delete(machine);
       await this.#step(
-        `moves the data of ${machine.name} aside`,
-        () => this.#moveAside(machine),
+        `gives ${machine.name} its settings`,
+        () => machine.configure(settings),
         stopped,
       );
+      // The table: if the learner has started before step 4, remove it and begin again.
+    } while (this.#hasStarted(machine, at));
+    await this.#moveAside(machine, stopped);
     await this.#step(`starts ${machine.name}`, () => site.boot(machine));
     await this.#promote(machine, at);
   }
 
   #hasStarted(machine: SimMachine, at: SimMachine): boolean {
-    const { id = 0n, name = '' } = at.server?.cluster.members().find(isAt(machine)) ?? {};
-    return name !== '' || at.server?.followers?.includes(id) === true;
+    const { id } = at.server?.cluster.members().find(isAt(machine)) ?? {};
+    return this.#books.dataOf(machine)?.memberId === id;
   }
 
-  async #moveAside(machine: SimMachine): Promise<void> {
+  async #moveAside(machine: SimMachine, stopped: SimMachine | undefined): Promise<void> {
     const { memberDirectory } = layoutOf(DATA_DIR);
     const aside = join(DATA_DIR, `${DAMAGED_MEMBER}${++this.#copies}`);
-    await machine.runCommand('backup restore', async ({ disk }) => {
-      if (!(await disk.exists(memberDirectory))) return;
-      await disk.rename(memberDirectory, aside);
-      await disk.syncDirectory(DATA_DIR);
-    });
-    machine.hasServed = false;
+    const move = async (): Promise<void> => {
+      await machine.runCommand('backup restore', async ({ disk }) => {
+        if (!(await disk.exists(memberDirectory))) return;
+        await disk.rename(memberDirectory, aside);
+        await disk.syncDirectory(DATA_DIR);
+      });
+      machine.hasServed = false;
+    };
+    await this.#step(`moves the data of ${machine.name} aside`, move, stopped);
   }
 
-  /** As `member replace` does, or `member add` if no member has the address. */
-  async #addLearner(machine: SimMachine, at: SimMachine): Promise<void> {
+  async #listed(machine: SimMachine, client: SimClient) {
+    return (await client.call(memberList, { linearizable: true })).members.find(isAt(machine));
+  }
+
+  async #remove(machine: SimMachine, at: SimMachine): Promise<void> {
     const client = new SimClient(at, this.#site.scheduler);
-    const find = async () =>
-      (await client.call(memberList, { linearizable: true })).members.find(isAt(machine));
     await this.#site.insist(`member remove ${machine.name}`, async () => {
-      const member = await find();
+      const member = await this.#listed(machine, client);
       if (member !== undefined) await client.call(memberRemove, { id: member.id });
       return true;
     });
+  }
+
+  async #addLearner(machine: SimMachine, at: SimMachine): Promise<void> {
+    const client = new SimClient(at, this.#site.scheduler);
     await this.#site.insist(`member add ${machine.name}`, async () => {
-      if ((await find()) === undefined)
+      if ((await this.#listed(machine, client)) === undefined)
         await client.call(memberAdd, { peerUrls: [machine.peerUrl], isLearner: true });
       return true;
     });
@@ -192,13 +276,33 @@ export class Recipes {
 
   async #promote(machine: SimMachine, at: SimMachine): Promise<void> {
     const client = new SimClient(at, this.#site.scheduler);
-    await this.#site.insist(`member promote ${machine.name}`, async () => {
+    await this.#site.insist(`${machine.name} does not join`, async () => {
       const member = at.server?.cluster.members().find(isAt(machine));
       if (member?.isLearner === false) return true;
-      if (machine.service !== undefined) await client.call(memberPromote, { id: member?.id ?? 0n });
+      if (machine.service === undefined) return false;
+      if (machine === this.#site.learner) return true;
+      await client.call(memberPromote, { id: member?.id ?? 0n });
       return false;
     });
   }
+}
+
+/** As `status --cluster` says: the member with the newest log, unless voters that have it all are a majority. */
+function survivorToForce(survivors: readonly SimMachine[]): SimMachine | undefined {
+  const answers = survivors.flatMap((machine) => {
+    const { server } = machine;
+    return server ? { machine, server, ...server.logEnd } : [];
+  });
+  if (answers.length < survivors.length || answers.some(({ server }) => server.isLeader))
+    return undefined;
+  const [newest] = answers.sort(
+    (a, b) =>
+      b.term - a.term || b.index - a.index || Number(b.server.isVoter) - Number(a.server.isVoter),
+  );
+  if (newest === undefined || !newest.server.isVoter) return newest?.machine;
+  const voters = newest.server.cluster.votingMembers();
+  const present = voters.filter(({ id }) => answers.some(({ server }) => server.memberId === id));
+  return 2 * present.length > voters.length ? undefined : newest.machine;
 }
 
 export const isAt =

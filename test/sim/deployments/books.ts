@@ -1,0 +1,259 @@
+/**
+ * The judges' own record of which disks belong together, and of who has written where and when. It
+ * follows from what the operator does and whom members elect, never from their timeline ids.
+ */
+import { layoutOf } from '../../../src/base/layout.js';
+import type { GuardedServer } from '../../../src/start/index.js';
+import type { SimDisk } from '../disk.js';
+import type { Node } from '../files.js';
+import { DATA_DIR, type SimMachine } from '../member.js';
+import type { Site } from './site.js';
+
+const { walDirectory } = layoutOf(DATA_DIR);
+const NEVER = Number.NEGATIVE_INFINITY;
+
+export interface Write {
+  readonly key: string;
+  /** Its entry has no later term and index. */
+  readonly term: number;
+  readonly index: number;
+}
+
+export class Timeline {
+  /** `older copies`: a quorum of older disks has elected a leader. */
+  readonly kind: 'bootstrap' | 'restore' | 'force' | 'older copies';
+  readonly parent: Timeline | undefined;
+  readonly token: string;
+  /** When its data parted from its parent's. */
+  readonly forkedMs: number;
+  /** When it had its first leader. */
+  beganMs: number | undefined;
+  /** What it has acknowledged, and what it must have of its parent's. */
+  readonly owed: Write[] = [];
+  /** The operator has asked for it, or the manual says that nothing can prevent it. */
+  isExcused = true;
+  /** The peer URLs of its voters by id, as its last leader had them. */
+  voters = new Map<bigint, string>();
+  lastSentMs = NEVER;
+  lastAcknowledgedMs = NEVER;
+  lastServedMs = NEVER;
+
+  constructor(kind: Timeline['kind'], parent: Timeline | undefined, token: string, nowMs: number) {
+    this.kind = kind;
+    this.parent = parent;
+    this.token = token;
+    this.forkedMs = nowMs;
+  }
+
+  get name(): string {
+    return `the ${this.kind} at ${this.forkedMs.toFixed(0)}`;
+  }
+
+  get hasWrites(): boolean {
+    return this.lastAcknowledgedMs !== NEVER;
+  }
+
+  /** Its child from which `other` descends; undefined if that is no descendant. */
+  childTowards(other: Timeline): Timeline | undefined {
+    if (other.parent === undefined) return undefined;
+    return other.parent === this ? other : this.childTowards(other.parent);
+  }
+
+  /** Takes over some of its parent's writes. */
+  inherit(isKept: (write: Write) => boolean): this {
+    for (const { key } of this.parent?.owed.filter(isKept) ?? [])
+      this.owed.push({ key, term: 0, index: 0 });
+    return this;
+  }
+}
+
+/** One member's directory. */
+export interface Data {
+  /** Undefined until it is restored, or has had a leader. */
+  timeline?: Timeline | undefined;
+  memberId?: bigint | undefined;
+  /** Set while it is an older copy that has not caught up: the writes that it has for sure. */
+  olderKeys?: ReadonlySet<string> | undefined;
+}
+
+export class Books {
+  readonly timelines: Timeline[] = [];
+  /** The timeline with which the operator goes on. */
+  wanted: Timeline | undefined;
+  /** The machines that may bootstrap an empty cluster: the operator wants one, or nothing can tell them of theirs. */
+  readonly mayBootstrap = new Set<SimMachine>();
+  /** The machine that the operator is forcing. */
+  forced: SimMachine | undefined;
+  /** When the members of a timeline were last seen without a leader. */
+  readonly leaderlessMs = new Map<Timeline, number>();
+  readonly #site: Site;
+  /** By WAL directory, which moves with its data. */
+  readonly #data = new WeakMap<Node, Data>();
+  readonly #opened = new WeakMap<GuardedServer, Data>();
+  /** The end of each machine's log when the operator asked for it. */
+  #logEnd = { term: 0, index: 0 };
+
+  constructor(site: Site) {
+    this.#site = site;
+    site.onPlan = (machine, plan) => {
+      if (plan === 'force') this.#forces(machine);
+    };
+  }
+
+  dataOf({ server, disk }: SimMachine): Data | undefined {
+    if (server === undefined) return this.#dataOn(disk);
+    const data = this.#opened.get(server) ?? this.#dataOn(disk);
+    if (data === undefined) return undefined;
+    data.memberId = server.memberId;
+    this.#opened.set(server, data);
+    return data;
+  }
+
+  #dataOn(disk: SimDisk): Data | undefined {
+    const directory = disk.find(walDirectory);
+    if (directory === undefined) return undefined;
+    const data = this.#data.get(directory) ?? {};
+    this.#data.set(directory, data);
+    return data;
+  }
+
+  timelineOf(machine: SimMachine): Timeline | undefined {
+    return this.dataOf(machine)?.timeline;
+  }
+
+  /** The machines with data of this timeline, running or not. */
+  machinesOf(timeline: Timeline | undefined): SimMachine[] {
+    return this.#site.machines.filter((each) => timeline && this.timelineOf(each) === timeline);
+  }
+
+  /** Copies a disk that has all these keys. */
+  copyDisk(machine: SimMachine, keys: readonly string[]): SimDisk {
+    const copy = machine.disk.copy();
+    Object.assign(this.#dataOn(copy) ?? {}, this.dataOf(machine), { olderKeys: new Set(keys) });
+    return copy;
+  }
+
+  /** Begins the timeline of a restore of what the backup has now. */
+  beginRestore(token: string): Timeline {
+    const saved = this.#site.bucket?.savedKeys();
+    return this.#begin('restore', this.wanted, token).inherit(({ key }) => !!saved?.has(key));
+  }
+
+  noteRestored(machine: SimMachine, timeline: Timeline): void {
+    Object.assign(this.#dataOn(machine.disk) ?? {}, { timeline });
+  }
+
+  /** The operator accepts the loss of what comes after this entry. */
+  noteForcing(machine: SimMachine, logEnd: { term: number; index: number }): void {
+    this.forced = machine;
+    this.#logEnd = logEnd;
+  }
+
+  #begin(kind: Timeline['kind'], parent: Timeline | undefined, token: string): Timeline {
+    const timeline = new Timeline(kind, parent, token, this.#site.scheduler.nowMs);
+    this.timelines.push(timeline);
+    return timeline;
+  }
+
+  #forces(machine: SimMachine): void {
+    const data = this.#dataOn(machine.disk);
+    const parent = data?.timeline;
+    if (data === undefined || parent === undefined) return;
+    // An interrupted forced start is repeated.
+    if (parent.kind === 'force' && parent.beganMs === undefined) return;
+    const end = this.#logEnd;
+    const { olderKeys } = data;
+    const timeline = this.#begin('force', parent, parent.token).inherit(({ key, term, index }) =>
+      olderKeys ? olderKeys.has(key) : term <= end.term && index <= end.index,
+    );
+    timeline.isExcused = machine === this.forced;
+    if (timeline.isExcused) this.wanted = timeline;
+    Object.assign(data, { timeline, olderKeys: undefined });
+  }
+
+  /** Looks who leads and who follows. Call it after everything that happens. */
+  observe(): void {
+    for (const machine of this.#site.machines) {
+      const { server } = machine;
+      const data = server && (this.#opened.get(server) ?? this.dataOf(machine));
+      if (server === undefined || data === undefined) continue;
+      if (server.leaderId === 0n) {
+        if (data.timeline) this.leaderlessMs.set(data.timeline, this.#site.scheduler.nowMs);
+      } else if (server.isLeader) this.#leads(machine, data);
+      else this.#follows(server, data);
+    }
+  }
+
+  #leads(machine: SimMachine, data: Data): void {
+    if (data.olderKeys !== undefined) data.timeline = this.#ofOlderCopies(machine, data);
+    data.timeline ??= this.#ofEmptyMembers(machine);
+    data.olderKeys = undefined;
+    data.timeline.beganMs ??= this.#site.scheduler.nowMs;
+  }
+
+  /** Undecidable: a quorum of older copies, while all who have more are silent. */
+  #ofOlderCopies(leader: SimMachine, { timeline: parent, olderKeys }: Data): Timeline {
+    const timeline = this.#begin('older copies', parent, parent?.token ?? '');
+    timeline.isExcused = !this.hasNewerNear(leader, parent);
+    if (timeline.isExcused && parent === this.wanted) this.wanted = timeline;
+    return timeline.inherit(({ key }) => !!olderKeys?.has(key));
+  }
+
+  /** Whether a member runs within its reach that has this timeline's data, and no older copy of it. */
+  hasNewerNear(machine: SimMachine, timeline: Timeline | undefined): boolean {
+    return this.machinesOf(timeline).some(
+      (each) => this.#site.areInTouch(machine, each) && !this.dataOf(each)?.olderKeys,
+    );
+  }
+
+  #ofEmptyMembers(leader: SimMachine): Timeline {
+    const site = this.#site;
+    const token = leader.options.initialClusterToken;
+    if (site.deployment !== 'chart') {
+      const timeline = this.#begin('bootstrap', undefined, token);
+      timeline.isExcused = this.mayBootstrap.has(leader);
+      return timeline;
+    }
+    // When all volumes are lost, the pods restore their backup, or begin empty without one.
+    const isRestored = site.bucket !== undefined && this.wanted !== undefined;
+    const timeline = isRestored
+      ? this.beginRestore(token)
+      : this.#begin('bootstrap', undefined, token);
+    timeline.isExcused = this.machinesOf(this.wanted).length === 0;
+    if (timeline.isExcused) this.wanted = timeline;
+    return timeline;
+  }
+
+  /** A member that has nothing to lose belongs to the timeline of its leader. */
+  #follows(server: GuardedServer, data: Data): void {
+    const leader = this.#site.machines.find(
+      ({ server: other }) =>
+        other?.isLeader &&
+        other.memberId === server.leaderId &&
+        other.term === server.term &&
+        other.clusterId === server.clusterId,
+    );
+    const led = leader && this.timelineOf(leader);
+    if (led === undefined) return;
+    const own = data.timeline;
+    if (led.kind === 'older copies' && led.parent === own) {
+      // The manual gives up the newer writes. Until it has the leader's data, it has them still.
+      if (data.olderKeys !== undefined || server.backend.consistentTerm === server.term)
+        Object.assign(data, { timeline: led, olderKeys: undefined });
+    } else if (own === undefined || (own.kind === 'bootstrap' && own.lastServedMs === NEVER)) {
+      data.timeline = led;
+    } else if (led === own && server.appliedIndex >= (leader?.server?.appliedIndex ?? 0)) {
+      data.olderKeys = undefined;
+    }
+  }
+
+  /** Takes each timeline's voters from its leader. */
+  updateVoters(): void {
+    for (const machine of this.#site.machines) {
+      const timeline = machine.server?.isLeader ? this.timelineOf(machine) : undefined;
+      if (timeline === undefined || machine.service === undefined) continue;
+      const voters = machine.server?.cluster.votingMembers() ?? [];
+      timeline.voters = new Map(voters.map(({ id, peerUrls }) => [id, peerUrls.join()]));
+    }
+  }
+}

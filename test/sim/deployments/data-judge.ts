@@ -1,0 +1,130 @@
+import assert from 'node:assert/strict';
+import type { GuardedServer } from '../../../src/start/index.js';
+import type { SimMachine } from '../member.js';
+import { LEDGER_KEYS } from '../recovery/ledger.js';
+import type { Books, Data, Timeline } from './books.js';
+import type { Rule } from './rule.js';
+import type { Site } from './site.js';
+
+/** Enough for a restart by the supervisor, and for a member to ask the others. */
+const YIELDING_MS = 9000;
+
+export function hasKey({ server }: SimMachine, key: string): boolean {
+  return server?.store.isReadable === true && server.store.range({ start: key, end: '' }).count > 0;
+}
+
+function keysOf({ store }: GuardedServer): string[] {
+  const { records } = store.range({ start: 'ledger/', end: 'ledger0' });
+  return records.flatMap((record) => record.toString('latin1').match(LEDGER_KEYS) ?? []);
+}
+
+/** Since when a member has had a reason to yield, and the process that ran then. */
+interface Meeting {
+  readonly successor: Timeline;
+  readonly sinceMs: number;
+  readonly server: GuardedServer | undefined;
+}
+
+/**
+ * The first judge: nobody serves wrong data. Its methods throw unless all of this holds:
+ *
+ * - A member that serves has all that its timeline has acknowledged.
+ * - No store has a write of another timeline, and those of one timeline are equal at each revision.
+ * - No timeline serves that nobody has asked for, or that had to yield.
+ */
+export class DataJudge {
+  readonly #site: Site;
+  readonly #books: Books;
+  readonly #rule: Rule;
+  readonly #sent = new Map<string, { readonly timeline: Timeline; readonly atMs: number }>();
+  /** The keys that the first member had at each revision of each timeline. */
+  readonly #states = new Map<string, { readonly life: string; readonly keys: string }>();
+  readonly #checked = new WeakMap<GuardedServer, { revision: number; keys: Set<string> }>();
+  readonly #meetings = new Map<Data, Meeting>();
+  readonly #replacedBy = new Map<Data, Timeline>();
+
+  constructor(site: Site, books: Books, rule: Rule) {
+    this.#site = site;
+    this.#books = books;
+    this.#rule = rule;
+  }
+
+  noteSent(key: string, timeline: Timeline): void {
+    timeline.lastSentMs = this.#site.scheduler.nowMs;
+    this.#sent.set(key, { timeline, atMs: timeline.lastSentMs });
+  }
+
+  /** The operator has told this member to go on with its data. */
+  pardon(data: Data | undefined): void {
+    if (data !== undefined) this.#replacedBy.delete(data);
+  }
+
+  look(): void {
+    const { nowMs } = this.#site.scheduler;
+    for (const machine of this.#site.machines) {
+      const data = this.#books.dataOf(machine);
+      if (data === undefined) continue;
+      this.#checkStore(machine);
+      const successor = this.#rule.mustYield(machine);
+      const meeting = this.#meetings.get(data);
+      if (successor === undefined) this.#meetings.delete(data);
+      else if (meeting?.successor !== successor)
+        this.#meetings.set(data, { successor, sinceMs: nowMs, server: machine.server });
+      else if (nowMs - meeting.sinceMs > YIELDING_MS) this.#replacedBy.set(data, successor);
+    }
+  }
+
+  /** The member has answered a request that was sent when its timeline owed so many writes. */
+  checkAnswer(machine: SimMachine, timeline: Timeline, owedCount: number): void {
+    const { life, server } = machine;
+    const keys = this.#checkStore(machine);
+    const lost = timeline.owed.slice(0, owedCount).filter(({ key }) => !keys.has(key));
+    assert.ok(
+      lost.length === 0,
+      `${life} serves, but lacks ${lost.length} of ${owedCount} acknowledged writes, first ${lost[0]?.key}`,
+    );
+    assert.ok(timeline.isExcused, `${life} serves ${timeline.name}, which nobody has asked for`);
+    const data = this.#books.dataOf(machine) ?? {};
+    const meeting = this.#meetings.get(data);
+    // A member that starts asks the others before it serves.
+    const isStartedSince = meeting !== undefined && meeting.server !== server;
+    const successor =
+      this.#replacedBy.get(data) ?? (isStartedSince ? meeting.successor : undefined);
+    assert.ok(
+      successor === undefined || timeline !== successor.parent,
+      `${life} serves ${timeline.name}, which had to yield to ${successor?.name}`,
+    );
+  }
+
+  #checkStore(machine: SimMachine): ReadonlySet<string> {
+    const { life, server } = machine;
+    const timeline = this.#books.timelineOf(machine);
+    if (!server?.store.isReadable || timeline === undefined) return new Set();
+    const { revision } = server.store;
+    const checked = this.#checked.get(server);
+    if (checked?.revision === revision) return checked.keys;
+    const keys = keysOf(server);
+    const foreign = keys.find((key) => !this.#mayHave(timeline, key));
+    if (foreign !== undefined) {
+      const lost = timeline.owed.filter(({ key }) => checked?.keys.has(key) && !keys.includes(key));
+      const harm =
+        lost.length > 0 ? `has lost ${lost.length} acknowledged writes to` : 'has mixed in';
+      const other = this.#sent.get(foreign)?.timeline.name;
+      assert.fail(`${life} of ${timeline.name} ${harm} the data of ${other}, such as ${foreign}`);
+    }
+    const state = `${timeline.name}, revision ${revision}`;
+    const first = this.#states.get(state) ?? { life, keys: keys.join() };
+    this.#states.set(state, first);
+    assert.ok(first.keys === keys.join(), `${life} and ${first.life} differ in ${state}`);
+    const result = new Set(keys);
+    this.#checked.set(server, { revision, keys: result });
+    return result;
+  }
+
+  #mayHave(timeline: Timeline, key: string): boolean {
+    const sent = this.#sent.get(key);
+    if (sent === undefined || sent.timeline === timeline) return true;
+    const fork = sent.timeline.childTowards(timeline);
+    return fork !== undefined && sent.atMs <= (fork.beganMs ?? Number.POSITIVE_INFINITY);
+  }
+}
