@@ -2,7 +2,7 @@ import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Books, Timeline } from './books.js';
-import type { DataJudge } from './data-judge.js';
+import { type DataJudge, isReadable } from './data-judge.js';
 import type { ServiceJudge } from './service-judge.js';
 import type { Site } from './site.js';
 
@@ -45,7 +45,7 @@ export class Clients {
       const owedCount = timeline.owed.length;
       if ((await call.catch(() => undefined)) === undefined) return false;
       const isSame = machine.server === server && this.#books.timelineOf(machine) === timeline;
-      if (!isSame || !server.store.isReadable) return false;
+      if (!isSame || !isReadable(server)) return false;
       this.#site.judge(() => this.#judges.data.checkAnswer(machine, timeline, owedCount));
       return true;
     };

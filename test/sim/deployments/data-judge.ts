@@ -9,8 +9,11 @@ import type { Site } from './site.js';
 /** Enough for a restart by the supervisor, and for a member to ask the others. */
 const YIELDING_MS = 9000;
 
+export const isReadable = (server: GuardedServer | undefined): server is GuardedServer =>
+  server !== undefined && !server.scope.isClosed && server.store.isReadable;
+
 export function hasKey({ server }: SimMachine, key: string): boolean {
-  return server?.store.isReadable === true && server.store.range({ start: key, end: '' }).count > 0;
+  return isReadable(server) && server.store.range({ start: key, end: '' }).count > 0;
 }
 
 function keysOf({ store }: GuardedServer): string[] {
@@ -99,7 +102,7 @@ export class DataJudge {
   #checkStore(machine: SimMachine): ReadonlySet<string> {
     const { life, server } = machine;
     const timeline = this.#books.timelineOf(machine);
-    if (!server?.store.isReadable || timeline === undefined) return new Set();
+    if (!isReadable(server) || timeline === undefined) return new Set();
     const { revision } = server.store;
     const checked = this.#checked.get(server);
     if (checked?.revision === revision) return checked.keys;

@@ -1,17 +1,23 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { silentLogger } from '../../../src/base/logger.js';
+import { type Logger, silentLogger } from '../../../src/base/logger.js';
 import { BlankPeerHandler } from '../../../src/http/index.js';
+import type { Message } from '../../../src/raft/index.js';
+import { BootstrapError } from '../../../src/server/errors.js';
+import { EMPTY_ORIGIN } from '../../../src/start/facts.js';
+import { TimelineGuard } from '../../../src/start/timeline-guard.js';
+import { TimelineJudge } from '../../../src/start/timeline-judge.js';
+import { TimelineKeeper } from '../../../src/start/timeline-keeper.js';
 import { runCommand } from '../../support/command.js';
 import { sized } from '../../support/size.js';
 import { TreeDisk } from '../file-tree.js';
-import { instead, methodOf, type Plant } from '../planted/plant.js';
-import { ALL_CASES, type Case, type Deployment } from './cases.js';
+import { all, instead, methodOf, type Plant } from '../planted/plant.js';
+import { ALL_CASES, describeCase } from './cases.js';
 import { playCase } from './play.js';
 
 /** Primes, so that the sample has every recipe and fate. */
-const STRIDE = sized({ quick: 199, full: 13, long: 1 });
+const STRIDE = sized({ quick: 149, full: 13, long: 1 });
 
 test(`one case in ${STRIDE} ends in one healthy cluster`, async () => {
   const program = join(import.meta.dirname, 'main.js');
@@ -33,30 +39,88 @@ const overlooking = (name: string): Plant =>
     },
   });
 
-const PLANTED: Readonly<Record<string, readonly [Deployment, Plant]>> = {
-  'a control plane that does not listen for calls founds an empty cluster': [
-    'kubeadm upgrade',
-    instead(BlankPeerHandler.prototype, 'calls', { get: () => [] }),
-  ],
-  'initial members that forget that they have served bootstrap an empty cluster': [
-    'unit',
-    overlooking('known-cluster'),
-  ],
-  'members that forget their removal serve old data': ['unit', overlooking('removed')],
+const admit = methodOf(TimelineGuard.prototype, 'admit');
+const trustedForGood = new WeakSet<object>();
+
+const trustingEmptyMembers = instead(TimelineGuard.prototype, 'admit', {
+  value(this: TimelineGuard, messages: readonly Message[]) {
+    return messages.flatMap((message) => {
+      const peer = this.known.of(message.from);
+      const isOneEmpty =
+        peer.answer?.relation === 'no-data' || this.standing.origin === EMPTY_ORIGIN;
+      if (isOneEmpty) trustedForGood.add(peer);
+      return trustedForGood.has(peer) ? message : admit.call(this, [message]);
+    });
+  },
+});
+
+/** `joinCluster` is no method, so its warning becomes the refusal that etcd has in that place. */
+const refusingOldLists: Logger = {
+  ...silentLogger,
+  warn(message) {
+    if (message.startsWith('--initial-cluster is outdated')) throw new BootstrapError(message);
+  },
 };
 
-for (const [name, [deployment, plant]] of Object.entries(PLANTED)) {
+interface Bug {
+  /** The descriptions of the cases in which it shows soon. */
+  readonly cases: RegExp;
+  readonly verdict: RegExp;
+  readonly plant?: Plant;
+  readonly logger?: Logger;
+}
+
+const PLANTED: Readonly<Record<string, Bug>> = {
+  'a control plane that does not listen for calls founds an empty cluster': {
+    cases: /^kubeadm upgrade(?!, backup).*; lost up, kept up, kept up/,
+    verdict: /serves the bootstrap at \d+, which nobody has asked for/,
+    plant: instead(BlankPeerHandler.prototype, 'calls', { get: () => [] }),
+  },
+  'initial members that forget that they have served bootstrap an empty cluster': {
+    cases: /^unit(?!, backup)[,;](?=.*kept up)(.*lost (up|late)){2}/,
+    verdict: /serves the bootstrap at \d+, which nobody has asked for/,
+    plant: overlooking('known-cluster'),
+  },
+  'members that forget their removal serve old data': {
+    cases: /^unit(?!, backup)[,;](?=.*kept up)(.*kept (off|paused|cut off)){2}.*writes: n/,
+    verdict: /which had to yield to the force/,
+    plant: overlooking('removed'),
+  },
+  'a replaced member that insists on its old list never joins': {
+    cases: /^kubeadm join.*; kept up, lost (up|late), kept up.*: go on/,
+    verdict: /a dead end: m2 does not join/,
+    logger: refusingOldLists,
+  },
+  'without ids, a forgotten member overwrites a new cluster': {
+    cases: /^unit, aged.*begin again, writes: (new|both)/,
+    verdict: /has lost \d+ acknowledged writes/,
+    plant: all(
+      instead(TimelineKeeper.prototype, 'check', { value() {} }),
+      instead(TimelineKeeper.prototype, 'tookOver', { value() {} }),
+    ),
+  },
+  'a survivor that trusts empty members for good applies their entries': {
+    cases: /^unit(?!, aged).* 2\d+ ms late/,
+    verdict: /has mixed in the data of/,
+    plant: trustingEmptyMembers,
+  },
+  'members that forget their last write yield to a forgotten restore': {
+    cases: /test restore, writes: old/,
+    verdict: /a majority of the bootstrap at \d+ is up, and does not serve/,
+    plant: instead(TimelineJudge.prototype, 'lastWriteUnixMs', { get: () => 0 }),
+  },
+};
+
+for (const [name, { cases, verdict, plant, logger = silentLogger }] of Object.entries(PLANTED)) {
   test(`the cases show that ${name}`, async (context) => {
-    context.after(plant());
-    const cases = ALL_CASES.filter((each) => each.deployment === deployment && !each.hasBackup);
-    for (let count = 1; count <= cases.length; count++) {
-      // Neighbours are much alike. This step reaches every case.
-      const played = cases[(count * 58) % cases.length] as Case;
-      const error = await playCase(played, count, () => silentLogger);
-      if (error === undefined) continue;
-      assert.match(String(error.cause), /has acknowledged a write, but lacks/);
-      return context.diagnostic(`in case ${count}: ${error.message.split('\n')[0]}`);
+    if (plant !== undefined) context.after(plant());
+    const chosen = [...ALL_CASES.entries()].filter(([, each]) => cases.test(describeCase(each)));
+    const verdicts: string[] = [];
+    for (const [number, played] of chosen) {
+      const error = await playCase(played, number, () => logger);
+      verdicts.push(`${number}: ${error?.cause ?? 'passes'}`);
+      if (verdict.test(String(error?.cause))) return context.diagnostic(verdicts.join('; '));
     }
-    assert.fail(`nothing shows in ${cases.length} cases`);
+    assert.fail(`it does not show in these cases:\n${verdicts.join('\n')}`);
   });
 }

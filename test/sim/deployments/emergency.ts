@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { SimDisk } from '../disk.js';
 import type { SimMachine } from '../member.js';
+import type { Timeline } from './books.js';
 import type { Disaster, Fate } from './cases.js';
 import { hasKey } from './data-judge.js';
 import { isAt } from './recipes.js';
@@ -33,6 +34,7 @@ export class Emergency {
     await this.#leaveAlone();
     const serving = await this.#recover();
     await this.#returnLate(serving);
+    await this.#untilRivalsAreReported();
     await this.#reboot(serving);
     await this.#stopUnwanted();
     clients.writesOn = () => true;
@@ -228,6 +230,8 @@ export class Emergency {
       await this.#leaveAlone();
     }
     const late = this.#with('any', 'late').filter((each) => !site.reached.includes(each));
+    // A running cluster decides by how long ago the other one began.
+    if (late.some(({ isAlive }) => isAlive) && site.dice.chance(70)) await this.#leaveAlone();
     for (const machine of late) {
       // Undecidable: its flags name nobody, and the cluster has no reason to dial it.
       const isDialed = serving.server?.cluster.members().some(isAt(machine));
@@ -236,6 +240,23 @@ export class Emergency {
       site.bringBack(machine);
     }
     if (late.length > 0) await this.#leaveAlone();
+  }
+
+  /** Where the wanted timeline and one that lists its machines both go on, `status` on either side says so. */
+  async #untilRivalsAreReported(): Promise<void> {
+    const { site, books } = this.#stage;
+    const reports = (timeline: Timeline | undefined): boolean =>
+      books.machinesOf(timeline).some(({ server }) => server?.timelineGuard.others.length);
+    const isRival = (timeline: Timeline): boolean =>
+      timeline !== books.wanted &&
+      timeline.token === books.wanted?.token &&
+      books
+        .machinesOf(timeline)
+        .some((each) => each.server?.isLeader && site.reached.includes(each)) &&
+      this.#survivors.some(({ peerUrl }) => [...timeline.voters.values()].includes(peerUrl));
+    await site.insist('two timelines serve, and one does not report the other', () =>
+      books.timelines.filter(isRival).every((rival) => reports(rival) && reports(books.wanted)),
+    );
   }
 
   /** The others must remember what they have learned from it. */

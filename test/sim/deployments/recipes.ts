@@ -19,7 +19,7 @@ const THINKING_MS = [2000, 8000] as const;
 const THINKING_PERCENT = 15;
 const REBOOT_PERCENT = 20;
 /** How long the operator waits for a forced member, before beginning again at step 2. */
-const FORCING_MS = 15_000;
+const FORCING_MS = 30_000;
 
 export class Recipes {
   readonly #site: Site;
@@ -187,12 +187,17 @@ export class Recipes {
       }
       for (const machine of initial) {
         machine.configure({ initialClusterState: 'new', initialMembers: initial.map(memberAt) });
+        // A lone member waits for those whom the witness lists, unless it starts once without it.
+        machine.hasWitness = initial.length > 1;
         books.mayBootstrap.add(machine);
         site.boot(machine);
       }
     });
     await site.insist('nobody begins', () => first.service !== undefined);
     books.wanted = books.timelineOf(first);
+    if (first.hasWitness) return;
+    first.hasWitness = true;
+    await this.#restart(first);
   }
 
   /** "One machine has lost its data": it joins at its next start, with the settings that it has. */

@@ -10,10 +10,14 @@ import type { Site } from './site.js';
 const BEGINNING_MS = 500;
 /** A member acts on what it has seen for so long. */
 const RECENT_MS = 2000;
+/** A cluster that meets a restore within this time has seen it begin. */
+const AT_ONCE_MS = 10_500;
 
 export class Rule {
   readonly #site: Site;
   readonly #books: Books;
+  /** The restores beside which each timeline has decided to go on. */
+  readonly #outlived = new Map<Timeline, Set<Timeline>>();
 
   constructor(site: Site, books: Books) {
     this.#site = site;
@@ -24,14 +28,27 @@ export class Rule {
   mustYield(machine: SimMachine): Timeline | undefined {
     const own = this.#books.timelineOf(machine);
     if (own === undefined) return undefined;
-    return this.#successors(machine, own).find(
+    const successors = this.#successors(machine, own);
+    const outlived = this.#outlived.get(own) ?? new Set();
+    this.#outlived.set(own, outlived);
+    for (const { timeline } of successors)
+      if (this.#outlives(own, timeline)) outlived.add(timeline);
+    return successors.find(
       ({ at, fork, timeline }) =>
         at.service !== undefined &&
         this.#hasLeader(timeline) &&
         fork === timeline &&
         own.lastSentMs < fork.forkedMs &&
-        (timeline.kind === 'force' || timeline.hasWrites || !this.#hasLeader(own)),
+        !outlived.has(timeline),
     )?.timeline;
+  }
+
+  /** A cluster that has a leader does not yield to a restore without writes, nor to one that it has seen begin. */
+  #outlives(own: Timeline, { kind, hasWrites, beganMs }: Timeline): boolean {
+    if (kind !== 'restore' || beganMs === undefined || !this.#hasLeader(own)) return false;
+    const { scheduler, resumedMs } = this.#site;
+    const hasSeenItBegin = resumedMs < beganMs && scheduler.nowMs - beganMs < AT_ONCE_MS;
+    return !hasWrites || hasSeenItBegin;
   }
 
   mayYield(machine: SimMachine): boolean {

@@ -38,6 +38,8 @@ export class Site {
   readonly transcript: string[] = [];
   /** Some disk is an older copy, so its member may find that it lacks what it has acknowledged. */
   hasOlderCopy = false;
+  /** When a paused machine last went on. */
+  resumedMs = 0;
   /** The first thing that was wrong. */
   failure: unknown;
   /** Called several times a second. It may throw. */
@@ -152,7 +154,10 @@ export class Site {
 
   bringBack(machine: SimMachine): void {
     this.note(`${machine.name} is back`);
-    if (this.#away.get(machine) === 'paused') machine.resume();
+    if (this.#away.get(machine) === 'paused') {
+      machine.resume();
+      this.resumedMs = this.scheduler.nowMs;
+    }
     this.boot(machine);
   }
 
