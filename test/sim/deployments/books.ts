@@ -34,6 +34,7 @@ export class Timeline {
   isExcused = true;
   /** The peer URLs of its voters by id, as its last leader had them. */
   voters = new Map<bigint, string>();
+  clusterId = 0n;
   lastSentMs = NEVER;
   lastAcknowledgedMs = NEVER;
   lastServedMs = NEVER;
@@ -188,6 +189,7 @@ export class Books {
     if (data.olderKeys !== undefined) data.timeline = this.#ofOlderCopies(machine, data);
     data.timeline ??= this.#ofEmptyMembers(machine);
     data.olderKeys = undefined;
+    data.timeline.clusterId = machine.server?.clusterId ?? 0n;
     data.timeline.beganMs ??= this.#site.scheduler.nowMs;
   }
 

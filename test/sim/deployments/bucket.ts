@@ -7,6 +7,10 @@ import { OUTAGE_TEXT, SimBucket } from '../recovery/bucket.js';
 /** A bucket that machines do not reach while they are cut off. */
 export class SiteBucket extends SimBucket {
   isCutOff: (life: Life) => boolean = () => false;
+  /** Whether a process is a member. The others are commands. */
+  isMember: (life: Life) => boolean = () => true;
+  /** The `--cluster` of commands. */
+  chosenCluster = '';
   readonly #texts: string[] = [];
 
   /** Whether any cluster has saved this key. Unlike `savedKeys`, this holds while two clusters write here. */
@@ -16,6 +20,7 @@ export class SiteBucket extends SimBucket {
 
   override storageFor(life: Life, isSpared?: () => boolean): BackupStorage {
     const storage = super.storageFor(life, isSpared);
+    const prefix = this.isMember(life) ? '' : this.chosenCluster;
     const reach = async (): Promise<BackupStorage> => {
       if (this.isCutOff(life)) throw new Error(OUTAGE_TEXT);
       return storage;
@@ -23,7 +28,8 @@ export class SiteBucket extends SimBucket {
     return {
       url: storage.url,
       async *list(directory, after) {
-        yield* (await reach()).list(directory, after);
+        for await (const name of (await reach()).list(directory, after))
+          if (name.startsWith(prefix)) yield name;
       },
       async *read(name) {
         yield* (await reach()).read(name);

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../../src/base/layout.js';
+import { formatId } from '../../../src/membership/index.js';
 import { Cluster } from '../../../src/proto/generated/etcdserverpb.js';
 import { makeDurableDirectory } from '../../../src/storage/make-directory.js';
 import { SimClient } from '../client.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
-import type { SimBucket } from '../recovery/bucket.js';
 import { type BootstrapFlags, Restore } from '../recovery/commands.js';
 import type { Books, Timeline } from './books.js';
+import type { SiteBucket } from './bucket.js';
 import { memberAt, type Site } from './site.js';
 
 const { memberList, memberRemove, memberAdd, memberPromote } = Cluster.methods;
@@ -107,7 +108,7 @@ export class Recipes {
   }
 
   /** "Restore everything", on the machines that can be reached, or on new ones. */
-  async restore(bucket: SimBucket): Promise<void> {
+  async restore(bucket: SiteBucket): Promise<void> {
     const site = this.#site;
     if (site.reached.length === 0) for (const machine of site.machines) site.connect(machine);
     const { reached } = site;
@@ -135,7 +136,7 @@ export class Recipes {
 
   async #restoreOn(
     machines: readonly SimMachine[],
-    bucket: SimBucket,
+    bucket: SiteBucket,
     flags: Partial<BootstrapFlags>,
   ): Promise<Timeline> {
     const guard = join(DATA_DIR, UNFINISHED_MEMBER);
@@ -145,6 +146,7 @@ export class Recipes {
       await this.#step(`creates ${guard} on ${machine.name}`, addGuard, machine);
     }
     for (const machine of machines) await this.#moveAside(machine, machine);
+    bucket.chosenCluster = formatId(this.#books.wanted?.clusterId ?? 0n);
     const restore = new Restore(bucket);
     const timeline = this.#books.beginRestore(machines[0]?.options.initialClusterToken ?? '');
     for (const machine of machines) {

@@ -60,6 +60,7 @@ export class Site {
     this.#network = new SimNetwork(dice, scheduler);
     if (hasBackup) {
       this.bucket = new SiteBucket(dice, scheduler, { retentionMs: 7 * 86_400_000 });
+      this.bucket.isMember = (life) => this.machines.some((each) => each.process === life);
       this.bucket.isCutOff = (life) =>
         this.machines.some((each) => each.process === life && this.#away.has(each));
     }
