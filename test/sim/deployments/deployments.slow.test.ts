@@ -17,7 +17,7 @@ import { ALL_CASES, describeCase } from './cases.js';
 import { playCase } from './play.js';
 
 /** Primes, so that the sample has every recipe and fate. */
-const STRIDE = sized({ quick: 149, full: 13, long: 1 });
+const STRIDE = sized({ quick: 199, full: 13, long: 1 });
 
 test(`one case in ${STRIDE} ends in one healthy cluster`, async () => {
   const program = join(import.meta.dirname, 'main.js');

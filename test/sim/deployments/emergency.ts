@@ -171,7 +171,7 @@ export class Emergency {
     if (withData.length + empty.length > 0) await this.#leaveAlone();
   }
 
-  /** Step 1 of "What cannot be decided". */
+  /** Step 4 of "Two timelines". */
   async #stopUnwanted(): Promise<void> {
     const { site, books, recipes } = this.#stage;
     if (site.deployment === 'chart') return;

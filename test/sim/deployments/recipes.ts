@@ -1,4 +1,4 @@
-/** The steps of docs/emergencies.md, and of the chart's README. */
+/** The steps of docs/emergencies*.md, and of the chart's README. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../../src/base/layout.js';

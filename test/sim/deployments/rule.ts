@@ -1,6 +1,6 @@
 /**
- * When one timeline yields to another, as docs/cluster.md says it. Between `mustYield` and `mayYield`
- * lie the moments at which a write or an election races with the meeting.
+ * When one timeline yields to another, as "Two timelines" in docs/emergencies.md says it. Between
+ * `mustYield` and `mayYield` lie the moments at which a write or an election races with the meeting.
  */
 import type { SimMachine } from '../member.js';
 import type { Books, Timeline } from './books.js';
