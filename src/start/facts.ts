@@ -149,7 +149,7 @@ export interface PeerFacts extends InitialMember {
    * It serves a cluster that has replaced this member's, by a restore or by removing this member.
    */
   readonly hasTakenOver?: boolean;
-  /** It has committed entries that this member lacks. */
+  /** It has committed a request that this member lacks. */
   readonly isAhead?: boolean;
   /** It does not campaign, because it lacks committed entries. */
   readonly isHeldBack?: boolean;

@@ -64,7 +64,7 @@ export interface Plan {
   readonly origin?: string;
   /** Whether clients may see the reason before anybody can log in. */
   readonly isPublic?: boolean;
-  /** The cluster goes on without this member, so its present settings must never force it. */
+  /** The cluster has gone on without this member, so its present settings must never force it. */
   readonly endsForce?: boolean;
 }
 
@@ -304,7 +304,7 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
       `If the others are lost for good, set --force-new-cluster-once=${directory.forceToken}`;
     return { kind: 'restart', reason, isAlarming: true };
   }
-  const goesOn = 2 * alive > peers.length + own || peers.some(({ isAhead }) => isAhead);
+  const goesOn = peers.some(({ isAhead }) => isAhead);
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;

@@ -135,7 +135,12 @@ export class Survey {
         stage: isAlive ? 'running' : 'silent',
         origin: '',
         problem: '',
-        isAhead: isAlive && lacksEntry(data, answer.standing.landmarks?.at(-1)),
+        isAhead:
+          isAlive &&
+          lacksEntry(
+            data,
+            answer.standing.landmarks?.findLast(({ checksum }) => checksum !== undefined),
+          ),
         isHeldBack: answer?.standing.history?.isHeldBack === true,
         hasTakenOver:
           answer !== undefined &&

@@ -90,7 +90,7 @@ describe('a member that is killed while it takes a snapshot', () => {
       const data = await openMember(dataDir);
       assertOldState(data);
       const { member, snap } = await leftoversOf(dataDir);
-      assert.deepEqual(member, ['backend', 'snap', 'wal']);
+      assert.deepEqual(member, ['backend', 'snap', 'timeline', 'wal']);
       assert.ok(snap.every((name) => name === 'db' || name.endsWith('.snap')));
       await closeMember(data);
       await runUntilKilled(dataDir);
@@ -107,7 +107,7 @@ describe('a member that is killed while it takes a snapshot', () => {
       await runUntilKilled(dataDir, step);
       const data = await openMember(dataDir);
       await assertNewState(data);
-      assert.deepEqual((await leftoversOf(dataDir)).member, ['backend', 'snap', 'wal']);
+      assert.deepEqual((await leftoversOf(dataDir)).member, ['backend', 'snap', 'timeline', 'wal']);
       await closeMember(data);
     });
   }
@@ -137,7 +137,7 @@ describe('a member that is killed while it takes a snapshot', () => {
     for (const name of staging) mkdirSync(join(dataDir, 'member', name));
     await assert.rejects(openMember(dataDir), BackendLockedError);
     const { member } = await leftoversOf(dataDir);
-    assert.deepEqual(member, ['backend', ...staging, 'snap', 'wal']);
+    assert.deepEqual(member, ['backend', ...staging, 'snap', 'timeline', 'wal']);
     await closeMember(running);
   });
 
