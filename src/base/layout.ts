@@ -88,7 +88,7 @@ export interface MemberLayout {
   readonly removedMark: string;
   /** A copy of the timeline's record, and when the log last got a client's write. It may be deleted. */
   readonly timelineFile: string;
-  /** The settings to force that were refused beside a cluster that has gone on. They never act. */
+  /** The settings to force that a start has refused, and why. */
   readonly forceRefusedMark: string;
   /** What a member without data has learned of its cluster. */
   readonly knownClusterFile: string;

@@ -21,6 +21,8 @@ export interface Timeline {
   readonly continued: number;
   /** The last entry that it shares with its parent; 0 if it has a log of its own. */
   readonly forkIndex: number;
+  /** When its data was restored, which may be long before it has a leader; otherwise `unixMs`. */
+  readonly forkUnixMs: number;
   /** The `--initial-cluster-token` of its cluster; empty if that is not known. */
   readonly token: string;
   /** When the id was chosen, by the leader's clock, and the leader's last applied entry and revision then. */
@@ -39,7 +41,7 @@ export function forkOf(
   const { id = '', ancestors = [], continued = 0, token = '' } = parent ?? {};
   const parents = id === '' ? [] : [id];
   return {
-    ...{ id: '', kind, forkIndex, token, unixMs: 0, index: 0, term: 0, revision: 0 },
+    ...{ id: '', kind, forkIndex, forkUnixMs: 0, token, unixMs: 0, index: 0, term: 0, revision: 0 },
     ancestors: [...parents, ...ancestors].slice(0, MAX_ANCESTORS),
     continued: kind === 'restore' ? 0 : Math.min(continued + parents.length, MAX_ANCESTORS),
   };
@@ -56,8 +58,8 @@ export const descendsFrom = (timeline: Timeline | undefined, id: string): boolea
 /** Undefined unless the value is a whole record. A kind of a later version counts as `upgrade`. */
 export function parseTimeline(json: unknown): Timeline | undefined {
   const { id, kind, ancestors, token, ...rest } = Object(json) as Record<string, unknown>;
-  const { continued, forkIndex, unixMs, index, term, revision } = rest;
-  const counts = { continued, forkIndex, unixMs, index, term, revision };
+  const { continued, forkIndex, forkUnixMs, unixMs, index, term, revision } = rest;
+  const counts = { continued, forkIndex, forkUnixMs, unixMs, index, term, revision };
   const isId = (value: unknown): value is string => typeof value === 'string' && ID.test(value);
   if (!(id === '' || isId(id)) || typeof token !== 'string') return undefined;
   if (!Array.isArray(ancestors) || !ancestors.every(isId)) return undefined;

@@ -63,6 +63,8 @@ export interface HistoryReport {
   /** Its clock, and by that clock the last write of a client in its log. 0 from an earlier kvorum. */
   readonly unixMs: number;
   readonly lastWriteUnixMs: number;
+  /** The ids of the timelines that its own has been in use beside. */
+  readonly outlasted: readonly string[];
   /** It does not campaign, because another member has committed entries that it lacks. */
   readonly isHeldBack: boolean;
 }
@@ -147,6 +149,7 @@ function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
     hasRemovedAsker: fields.get('hasRemovedAsker') === true,
     unixMs: integerField(fields, 'unixMs'),
     lastWriteUnixMs: integerField(fields, 'lastWriteUnixMs'),
+    outlasted: stringList(fields.get('outlasted')),
     isHeldBack: fields.get('isHeldBack') === true,
   };
 }

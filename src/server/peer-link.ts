@@ -51,6 +51,8 @@ export interface MessageGuard {
   admit(messages: readonly Message[]): readonly Message[];
   admitSnapshot(message: Message): Promise<boolean>;
   isOther(id: NodeId): boolean;
+  /** Those of another timeline that answer now. */
+  readonly others: readonly NodeId[];
   /** Brings {@link isOther} up to date, as far as that member answers. */
   identify(id: NodeId): Promise<void>;
   /** This member reports that the local one was removed from the cluster. */
@@ -233,6 +235,10 @@ export class PeerLink {
 
   isOfOtherHistory(id: NodeId): boolean {
     return this.#guard?.isOther(id) === true;
+  }
+
+  get meetsOtherTimeline(): boolean {
+    return Boolean(this.#guard?.others.length);
   }
 
   async identify(id: NodeId): Promise<void> {

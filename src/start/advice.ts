@@ -246,7 +246,7 @@ export function outdatedAdvice(options: AdviceOptions, unixMs: number, isMarked:
   // A cluster that was restored on one machine does not list this member, so there is none to replace.
   const add = joinAdvice('add', options, `${setAside(options, situation)} && `);
   return (
-    `to continue with the data of this one, stop the others for good${isMarked ? unmark : ''}; ` +
+    `to continue with the data of this one, stop the members of the other cluster for good${isMarked ? unmark : ''}; ` +
     `to continue with the data of the others, once they have a quorum, ${replaceAdvice(options, situation)}; ` +
     `if they do not list it, ${add}`
   );

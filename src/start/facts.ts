@@ -24,6 +24,13 @@ export interface BlankDirectory {
   readonly hasOtherBootstrap: boolean;
 }
 
+/**
+ * - `overtaken`: the others had writes that this member lacks, so these settings never act.
+ * - `beside-quorum`: they had none yet, but may have taken some since.
+ */
+export const FORCE_REFUSALS = ['overtaken', 'beside-quorum'] as const;
+export type ForceRefusal = (typeof FORCE_REFUSALS)[number];
+
 export interface WholeDirectory {
   readonly kind: 'whole';
   /** False if its Raft log is empty, or has only what `--initial-restore-url` has restored. */
@@ -41,8 +48,8 @@ export interface WholeDirectory {
    * Whether `--force-new-cluster-once` is unset, matches the end of this member's log, or does not.
    */
   readonly forceOnce: 'none' | 'current' | 'outdated';
-  /** These settings to force were refused before, while the cluster went on without this member. */
-  readonly isForceEnded?: boolean;
+  /** Set if an earlier start has refused the same settings to force. */
+  readonly forceRefusal?: ForceRefusal | undefined;
   readonly address?: ChangedAddress | undefined;
 }
 

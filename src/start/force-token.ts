@@ -16,7 +16,7 @@ import {
 } from '../raft/index.js';
 import { BOOTSTRAP_TERM } from '../recovery/directory/initial-wal.js';
 import type { ServerOptions } from '../server/options.js';
-import type { WholeDirectory } from './facts.js';
+import type { ForceRefusal, WholeDirectory } from './facts.js';
 
 /**
  * A new leader appends an empty entry. The search for the last request skips at most this many
@@ -43,9 +43,9 @@ export function unusedForceToken(
   return token === forceNewClusterOnce ? `${name}@${storage.term(index) ?? 0}.${index}` : token;
 }
 
-/** The settings that force a start, as `layout.forceRefusedMark` stores them. */
-export const forceSettingsOf = (options: ServerOptions): string =>
-  JSON.stringify([options.forceNewCluster, options.forceNewClusterOnce ?? '']);
+/** The content of `layout.forceRefusedMark`. */
+export const refusalMark = (refusal: ForceRefusal, options: ServerOptions): string =>
+  JSON.stringify([refusal, options.forceNewCluster, options.forceNewClusterOnce ?? '']);
 
 export function checkForceToken(
   { name, forceNewClusterOnce = '' }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,

@@ -37,9 +37,9 @@ export function findClusterWithout(
         // Data that clients have written since that timeline began is never given up for it.
         const answer = { relation, standing, askedUnixMs, answeredUnixMs: scope.unixMs() };
         const { timeline, beganUnixMs } = otherSideOf(answer, { peerUrls: [url] });
-        return (
-          !timeline || !hasHadLeader(data.log) || data.timelineFile.lastWriteUnixMs < beganUnixMs
-        );
+        const { lastWriteUnixMs, outlasted } = data.timelineFile;
+        if (!timeline || !hasHadLeader(data.log)) return true;
+        return lastWriteUnixMs < beganUnixMs && !outlasted.includes(timeline.id);
       }
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);

@@ -56,11 +56,18 @@ export class GuardedServer extends KvorumServer {
     const { scope, logger, queries, publisher } = this;
     const { driver, peers, diskLog } = this.raft;
     const own = { log: data.log, state: data.state, diskLog };
-    const tools = { scope, logger, queries, driver, peers, random: dependencies.random };
+    const tools = {
+      scope,
+      logger,
+      queries,
+      driver,
+      peers,
+      random: dependencies.random,
+      file: data.timelineFile,
+    };
     this.#opened = data;
     this.timelineGuard = new TimelineGuard(options, own, {
       ...tools,
-      file: data.timelineFile,
       exclude: (reason) => this.#exclude(reason),
     });
     const { known } = this.timelineGuard;

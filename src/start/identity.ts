@@ -115,9 +115,9 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   if (haveDiverged(own, other)) return 'other';
   if (ourId !== '' && (ourId === theirId || loggedTimelines.includes(ourId))) return 'same';
   if (own.loggedTimelines.includes(theirId)) return 'same';
-  // A forced start has removed us, and our log has gone on since.
-  if (theirs?.kind === 'force' && history?.hasRemovedAsker && own.lastIndex > theirs.forkIndex)
-    return 'other';
+  // A forced start has removed us, unless we have joined it and were removed before we caught up.
+  const isFromBefore = Number.isFinite(own.servedIndex) || own.lastIndex > (theirs?.forkIndex ?? 0);
+  if (theirs?.kind === 'force' && history?.hasRemovedAsker && isFromBefore) return 'other';
   // One log is the beginning of the other. The one that lacks the id is behind, or has skipped the
   // record under an earlier version.
   if (shareRequest(own.landmarks, landmarks)) return 'same';

@@ -25,12 +25,13 @@ import {
   type DamagedDirectory,
   EMPTY_ORIGIN,
   type EtcdDirectory,
+  FORCE_REFUSALS,
   UNKNOWN_ORIGIN,
   type UnusableDirectory,
   type WholeDirectory,
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
-import { checkForceToken, forceSettingsOf, unusedForceToken } from './force-token.js';
+import { checkForceToken, refusalMark, unusedForceToken } from './force-token.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
@@ -184,6 +185,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     );
     state = await restoreState(options, start, backend, log.clusterId);
     const [exclusion, oldToken] = (await readMark(layout.removedMark, start))?.split('\n') ?? [];
+    const refused = await readMark(layout.forceRefusedMark, start);
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -197,7 +199,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
       outdatedBy: exclusion || undefined,
       forceToken: unusedForceToken(options, log.storage, state.store.revision),
-      isForceEnded: (await readMark(layout.forceRefusedMark, start)) === forceSettingsOf(options),
+      forceRefusal: FORCE_REFUSALS.find((refusal) => refusalMark(refusal, options) === refused),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:

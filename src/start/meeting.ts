@@ -5,11 +5,11 @@
  * Stopping is never needed to keep the two logs apart; `timeline-guard.ts` does that. It only keeps
  * clients from data that the operator has given up, so in doubt both go on, as with etcd.
  */
-import type { Timeline } from '../base/timeline.js';
+import { descendsFrom, type Timeline } from '../base/timeline.js';
 
 /**
  * A restore that is found within this time was made beside a cluster that could reach it. One that
- * is found later was made while this cluster was cut off.
+ * is found later may have been made while this cluster was cut off.
  */
 export const FOUND_AT_ONCE_MS = 10_000;
 
@@ -17,10 +17,16 @@ export const FOUND_AT_ONCE_MS = 10_000;
 export interface OwnSide {
   readonly timeline: Timeline | undefined;
   readonly token: string;
+  /** The revision at which a restore began its log; 0 if there was none, or it is not known. */
+  readonly restoredRevision: number;
   /** The last write of a client at any of its members that have answered, or else the timeline's beginning. */
   readonly lastWriteUnixMs: number;
   /** Those members are so many that each quorum has one of them. */
   readonly isComplete: boolean;
+  /** They are a quorum, or all the voters that the other side has left. */
+  readonly isQuorate: boolean;
+  /** One of them has come to the verdict `keep` before. */
+  readonly hasOutlasted: boolean;
   /** Since when it has run without a pause in a cluster that has had a leader, and has a quorum without the other side. */
   readonly servingSinceUnixMs: number | undefined;
   /** It is a cluster of one that has nothing of its own: it is empty, or is restored and has not served yet. */
@@ -30,7 +36,11 @@ export interface OwnSide {
 export interface OtherSide {
   /** Undefined if it has no id, or is an etcd or an earlier kvorum. */
   readonly timeline: Timeline | undefined;
+  readonly restoredRevision: number;
+  /** When it began: for a restore, when the data was restored. */
   readonly beganUnixMs: number;
+  /** When it got its first leader. */
+  readonly servesSinceUnixMs: number;
   /** Whether a client has written there since. */
   readonly hasWrites: boolean;
   readonly hasLeader: boolean;
@@ -54,28 +64,33 @@ export function meet(own: OwnSide, other: OtherSide, nowUnixMs: number): Verdict
   if (contact === 'lists-us')
     return own.unused === 'empty' || (own.unused && other.hasLeader) ? 'yield' : 'doubt';
   if (timeline === undefined) {
-    // Nobody knows when it began. etcd obeys every removal, and so do we, unless our timeline is
-    // known to be younger than the version that has removed us.
-    const isYounger = (own.timeline?.kind ?? 'upgrade') !== 'upgrade';
-    return contact === 'removed-us' && !isYounger ? 'yield' : 'doubt';
+    // Nobody knows when it began. An earlier version may have been forced, and we obey its removal
+    // as etcd does. But it may also be an old disk, if it has no leader or our timeline is younger.
+    const isRestoredSince = ![0, other.restoredRevision].includes(own.restoredRevision);
+    const isYounger = isRestoredSince || (own.timeline?.kind ?? 'upgrade') !== 'upgrade';
+    return contact === 'removed-us' && other.hasLeader && !isYounger ? 'yield' : 'doubt';
   }
   // A restore that has no id yet is the younger one, whenever its files were written.
   if (own.timeline?.kind === 'restore' && own.timeline.id === '') return 'doubt';
-  if (own.lastWriteUnixMs >= beganUnixMs) return 'keep';
+  if (own.hasOutlasted || own.lastWriteUnixMs >= beganUnixMs) return 'keep';
   if (contact === 'removed-us') return 'yield';
   if (contact !== 'at-voter' || !isRestoreOf(own, timeline)) return 'doubt';
   if (own.servingSinceUnixMs !== undefined) {
     const hasSeenItBegin =
-      own.servingSinceUnixMs <= beganUnixMs && nowUnixMs - beganUnixMs < FOUND_AT_ONCE_MS;
+      own.servingSinceUnixMs <= other.servesSinceUnixMs &&
+      nowUnixMs - other.servesSinceUnixMs < FOUND_AT_ONCE_MS;
     // One machine that was restored by mistake must not stop a cluster that works, even an idle one.
     if (hasSeenItBegin || !other.hasWrites) return 'keep';
   }
-  return other.hasLeader && own.isComplete ? 'yield' : 'doubt';
+  // Without writes there is no hurry, so wait for the members that may have outlasted it.
+  const isSure = own.isComplete && (other.hasWrites || own.isQuorate);
+  return other.hasLeader && isSure ? 'yield' : 'doubt';
 }
 
 /** Whether `other` was restored from this cluster's data to take its place. With another token it is only a copy. */
 function isRestoreOf({ timeline, token }: OwnSide, other: Timeline): boolean {
   if (other.kind !== 'restore' || other.token !== token) return false;
+  if (descendsFrom(timeline, other.id)) return false;
   // The snapshot is from a time without ids, and a cluster that began with one has had no such time.
   if (other.ancestors.length === 0) return timeline?.kind !== 'bootstrap';
   const family = [timeline?.id, ...(timeline?.ancestors ?? [])];

@@ -10,7 +10,7 @@ import { writeSmallFile } from '../storage/write-blocks.js';
 import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
-import { forceSettingsOf } from './force-token.js';
+import { refusalMark } from './force-token.js';
 import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspect.js';
 import { type Plan, type PlanKind, planStart } from './plan.js';
 import { prepare } from './prepare.js';
@@ -71,12 +71,9 @@ async function follow(
     const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
     show(start, activityOf(plan, surroundings, directory.kind !== 'blank'));
-    if (plan.endsForce)
-      await writeSmallFile(
-        start.disk,
-        start.layout.forceRefusedMark,
-        forceSettingsOf(start.options),
-      );
+    const { disk, layout, options } = start;
+    if (plan.forceRefusal !== undefined)
+      await writeSmallFile(disk, layout.forceRefusedMark, refusalMark(plan.forceRefusal, options));
     if (plan.kind === 'refuse') {
       const Refusal = 'backend' in directory ? BootstrapError : DataDirectoryError;
       throw new Refusal(reason, 'damage' in directory ? { cause: directory.damage } : {});

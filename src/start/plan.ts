@@ -8,6 +8,7 @@ import {
   type DamagedDirectory,
   type DirectoryFacts,
   EMPTY_ORIGIN,
+  type ForceRefusal,
   type MoveAnswer,
   plainOrigin,
   type RepairKind,
@@ -64,12 +65,14 @@ export interface Plan {
   readonly origin?: string;
   /** Whether clients may see the reason before anybody can log in. */
   readonly isPublic?: boolean;
-  /** The cluster has gone on without this member, so its present settings must never force it. */
-  readonly endsForce?: boolean;
+  /** To be stored: the next start may find nobody who answers. */
+  readonly forceRefusal?: ForceRefusal | undefined;
 }
 
 /** A start gives up when this many repairs have each left a damaged store. */
 const MAX_REPAIRS = 3;
+/** With the pauses of `prepare.ts`, these take 26 s. */
+const WAITS_BEFORE_FORCE = 7;
 export const EXISTING_BLOCKS_RESTORE =
   'a member with --initial-cluster-state=existing takes no part in --initial-restore-url: if all have lost their data, remove that setting';
 const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
@@ -100,7 +103,7 @@ export function planStart(
     case 'whole':
       return (
         planReturn(directory, flags, surroundings) ??
-        unlessExcluded(planAtAddress(directory, flags, surroundings), directory)
+        unlessExcluded(planAtAddress(directory, flags, surroundings, progress), directory)
       );
     case 'damaged':
       return planRepair(directory, flags, progress);
@@ -189,10 +192,11 @@ function planAtAddress(
   directory: WholeDirectory,
   flags: StartFlags,
   surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
 ): Plan {
   const { address } = directory;
-  const plan = planWithData(directory, flags, surroundings);
-  if (address === undefined || plan.kind === 'refuse') return plan;
+  const plan = planWithData(directory, flags, surroundings, progress);
+  if (address === undefined || plan.kind === 'refuse' || plan.kind === 'wait') return plan;
   const { id, flag, members, requiredBackupConfirmation } = address;
   const [known, advertised] = [address.known.join(), address.advertised.join()];
   if (flag === 'move') {
@@ -282,7 +286,12 @@ function planMove(
 }
 
 /** `peers` are the other voters. */
-function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: Surroundings): Plan {
+function planWithData(
+  directory: WholeDirectory,
+  flags: StartFlags,
+  { peers }: Surroundings,
+  { waits }: Readonly<StartProgress>,
+): Plan {
   if (!isAskedToForce(directory, flags)) {
     const remark =
       '; --force-new-cluster-once does not match the end of this log, and has no effect';
@@ -297,14 +306,19 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
   const count = `${alive} of the ${peers.length} other members answer with this cluster's data`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
-    if (!directory.isForceEnded)
+    if (directory.forceRefusal === 'beside-quorum' && waits < WAITS_BEFORE_FORCE) {
+      return waitForMembers(
+        'the same setting to force was refused at an earlier start, so the others get half a minute to answer',
+      );
+    }
+    if (directory.forceRefusal !== 'overtaken')
       return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
-    const reason =
-      'this member is not forced, because its cluster went on when it was last started with the same setting. ' +
-      `If the others are lost for good, set --force-new-cluster-once=${directory.forceToken}`;
+    const instead = `If the others are lost for good, set --force-new-cluster-once=${directory.forceToken}`;
+    const reason = `this member is not forced, because its cluster had gone on at an earlier start with the same setting. ${instead}`;
     return { kind: 'restart', reason, isAlarming: true };
   }
-  const goesOn = peers.some(({ isAhead }) => isAhead);
+  const isOvertaken =
+    directory.forceRefusal === 'overtaken' || peers.some(({ isAhead }) => isAhead);
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;
@@ -313,11 +327,12 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
       `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
         'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
     );
-    return { ...refusal, endsForce: goesOn || successor !== undefined };
+    return { ...refusal, forceRefusal: isOvertaken || successor ? 'overtaken' : 'beside-quorum' };
   }
   const reason = `${lives}: --force-new-cluster-once has no effect`;
   // Beside a successor, the running member stores the token with its removal.
-  return { kind: 'restart', reason, isAlarming: true, endsForce: goesOn && !successor };
+  const forceRefusal = isOvertaken && !successor ? 'overtaken' : undefined;
+  return { kind: 'restart', reason, isAlarming: true, ...(forceRefusal && { forceRefusal }) };
 }
 
 /** Tries the sources of a repair, the cheapest first. */

@@ -67,7 +67,7 @@ export async function prepare(
   else dropInheritedTimeline(directory);
   // The steps below write to the WAL, whose time shows the last write of a client until then.
   await directory.timelineFile.save();
-  if (!plan.endsForce && !directory.isForceEnded)
+  if (plan.kind === 'force' || !(plan.forceRefusal ?? directory.forceRefusal))
     await start.disk.removeTree(layout.forceRefusedMark);
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');

@@ -118,7 +118,8 @@ export class Survey {
       const other = otherSideOf(answer, voter);
       if (!other.hasLeader || answer.relation === 'no-data') return false;
       if (answer.relation === 'same') return other.contact === 'removed-us';
-      return meet(own, other, clock.unixMs()) === 'yield';
+      const hasOutlasted = data.timelineFile.outlasted.includes(other.timeline?.id ?? '');
+      return meet({ ...own, hasOutlasted }, other, clock.unixMs()) === 'yield';
     };
     // A leader's answer has more evidence than a follower's. If the leader is on another timeline,
     // so are the members that have a leader now.

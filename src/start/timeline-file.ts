@@ -10,6 +10,8 @@ import { timelineOf } from './own-timeline.js';
 
 /** A record has about a kilobyte, and a token. */
 const MAX_FILE_BYTES = 1 << 20;
+/** More than can run at the addresses of one cluster. */
+const MAX_OUTLASTED = 16;
 
 export interface SavedTimeline {
   readonly timeline: Timeline | undefined;
@@ -18,6 +20,7 @@ export interface SavedTimeline {
   readonly index: number;
   readonly term: number;
   readonly lastWriteUnixMs: number;
+  readonly outlasted: readonly string[];
 }
 
 /** Undefined if the file is missing or damaged. Every use of it has a careful default. */
@@ -29,7 +32,7 @@ export async function readTimelineFile({
     const bytes = await readWholeFile(disk, layout.timelineFile, MAX_FILE_BYTES);
     const { timeline, ...rest } = JSON.parse(Buffer.from(bytes).toString());
     const counts = [rest.restoredRevision, rest.index, rest.term, rest.lastWriteUnixMs];
-    return counts.every(Number.isFinite)
+    return counts.every(Number.isFinite) && Array.isArray(rest.outlasted)
       ? { ...rest, timeline: parseTimeline(timeline) }
       : undefined;
   } catch {
@@ -39,14 +42,16 @@ export async function readTimelineFile({
 
 /**
  * The file `member/timeline`. It keeps two things outside the store: the timeline's record, for a
- * repair, and the time of the last client's write, for `meeting.ts`.
+ * repair, and what `meeting.ts` must know of the past.
  *
  * Writes do not touch the file. If the WAL has a write that the file does not cover, the WAL's own
  * modification time counts. That may be later than the write, which only keeps a member from stopping.
  */
 export class TimelineFile {
-  /** As of the start, or of a later meeting that this timeline has survived. */
+  /** The last write of a client, as of the start or the last save. */
   lastWriteUnixMs: number;
+  /** The ids of the timelines that this one has met, and was in use beside. */
+  outlasted: readonly string[];
   readonly #data: OwnData;
   readonly #path: string;
   readonly #disk: Disk;
@@ -68,10 +73,17 @@ export class TimelineFile {
         storage.entries(saved.index + 1, end, Number.MAX_SAFE_INTEGER)?.some(isWrite) === false);
     const uncoveredUnixMs = coversAll ? 0 : (earlier?.unixMs ?? start.clock.unixMs());
     this.lastWriteUnixMs = Math.max(saved?.lastWriteUnixMs ?? 0, uncoveredUnixMs);
+    this.outlasted = saved?.outlasted ?? [];
     this.#data = data;
     this.#path = start.layout.timelineFile;
     this.#disk = start.disk;
     this.#logger = start.logger;
+  }
+
+  async outlast(id: string, unixMs: number): Promise<void> {
+    if (this.outlasted.includes(id)) return;
+    this.outlasted = [id, ...this.outlasted].slice(0, MAX_OUTLASTED);
+    await this.save(unixMs);
   }
 
   /** `unixMs` must cover all writes in the log. It never rejects: the member works without the file. */
@@ -84,6 +96,7 @@ export class TimelineFile {
       index: log.storage.lastIndex(),
       term: lastTermOf(log.storage),
       lastWriteUnixMs: this.lastWriteUnixMs,
+      outlasted: this.outlasted,
     } satisfies SavedTimeline);
     if (text === this.#savedText) return this.#saving;
     this.#savedText = text;

@@ -139,6 +139,7 @@ export class TimelineGuard implements MessageGuard {
         hasRemovedAsker: cluster.isRemoved(asker?.from ?? NO_NODE),
         unixMs: Math.floor(scope.unixMs()),
         lastWriteUnixMs: Math.floor(this.#judge.lastWriteUnixMs),
+        outlasted: this.#dependencies.file.outlasted,
         isHeldBack: this.#judge.lacked !== undefined,
       },
     };
@@ -303,7 +304,13 @@ export class TimelineGuard implements MessageGuard {
     const hasOwnUsers = state.auth.isEnabled && !this.#options.initialRootPasswordFile;
     const isEmpty = state.store.revision === EMPTY_REVISION && !hasOwnUsers;
     const unused = isJustRestored ? 'restored' : isEmpty ? 'empty' : undefined;
-    const other = { timeline: undefined, beganUnixMs: 0, hasWrites: false };
+    const other = {
+      timeline: undefined,
+      restoredRevision: 0,
+      beganUnixMs: 0,
+      servesSinceUnixMs: 0,
+      hasWrites: false,
+    };
     const hasLeader = FROM_LEADERS.has(type);
     // On our own timeline, this is a copy of the disk from before the others were added.
     const isOlderCopy = Boolean(label?.id) && label?.id === own.timeline?.id;

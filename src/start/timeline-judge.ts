@@ -22,7 +22,7 @@ export interface TimelineJudgeDependencies {
   readonly logger: Logger;
   readonly known: PeerTimelines;
   readonly file: TimelineFile;
-  readonly driver: Pick<RaftDriver, 'lastWriteUnixMs' | 'leader' | 'leadsAlone'>;
+  readonly driver: Pick<RaftDriver, 'lastWriteUnixMs' | 'leader'>;
   /** Stops the member for good: without a reason because it was removed, with one because its data is outdated. */
   readonly exclude: (reason?: string) => void;
 }
@@ -127,9 +127,9 @@ export class TimelineJudge {
     const side = otherSideOf(other.answer, other.member);
     const own = this.#ownSide(side, same, others);
     const verdict = meet(own, side, scope.unixMs());
-    // The verdict must not change at the next start, or when a client writes at the other side.
-    if (verdict === 'keep' && file.lastWriteUnixMs < side.beganUnixMs)
-      void file.save(own.lastWriteUnixMs < side.beganUnixMs ? scope.unixMs() : own.lastWriteUnixMs);
+    // The verdict must not change at the next start, with a clock, or when a client writes at the other side.
+    if (verdict === 'keep' && side.timeline)
+      void file.outlast(side.timeline.id, this.lastWriteUnixMs);
     if (verdict !== 'yield') return false;
     const urls = other.member.peerUrls.join();
     if (side.contact === 'removed-us') exclude();
@@ -138,23 +138,28 @@ export class TimelineJudge {
   }
 
   #ownSide(other: OtherSide, same: readonly Answered[], others: readonly Answered[]): OwnSide {
-    const { known, driver } = this.#dependencies;
+    const { known, file } = this.#dependencies;
     const { log, state } = this.#data;
     const isVoter = ({ member }: Answered): boolean => !member.isLearner;
     const own = Number(!state.cluster.isLearner(log.memberId));
     const voters = own + known.members.filter(({ isLearner }) => !isLearner).length;
     const reports = same.filter(({ answer }) => answer.standing.history?.unixMs);
+    const answered = reports.filter(({ answer }) => answer.askedUnixMs >= other.beganUnixMs);
     // A voter whose address the other timeline has taken cannot have stored a later write.
-    const witnesses = [
-      ...reports.filter(({ answer }) => answer.askedUnixMs >= other.beganUnixMs),
-      ...others.filter(({ answer }) => answer.standing.timeline?.id === other.timeline?.id),
-    ];
-    const hasQuorum = voters - others.filter(isVoter).length >= quorumOf(voters);
+    const taken = others.filter(
+      ({ answer }) => answer.standing.timeline?.id === other.timeline?.id,
+    );
+    const present = own + answered.filter(isVoter).length;
+    const left = voters - others.filter(isVoter).length;
+    const hasQuorum = left >= quorumOf(voters) || Boolean(state.cluster.witness?.epoch);
     const writes = reports.map(({ answer }) => lastWriteOf(answer));
+    const outlasted = reports.flatMap(({ answer }) => answer.standing.history?.outlasted ?? []);
     return {
       ...ownSideOf(this.#data, this.#options, Math.max(this.lastWriteUnixMs, ...writes)),
-      isComplete: own + witnesses.filter(isVoter).length > voters - quorumOf(voters),
-      servingSinceUnixMs: hasQuorum || driver.leadsAlone ? this.#runningSinceUnixMs : undefined,
+      isComplete: present + taken.filter(isVoter).length > voters - quorumOf(voters),
+      isQuorate: present >= Math.min(quorumOf(voters), left),
+      hasOutlasted: [...file.outlasted, ...outlasted].includes(other.timeline?.id ?? ''),
+      servingSinceUnixMs: hasQuorum ? this.#runningSinceUnixMs : undefined,
     };
   }
 }
@@ -174,15 +179,18 @@ export function ownSideOf(
   return {
     timeline,
     token: timeline?.token || initialClusterToken,
+    restoredRevision: data.state.cluster.restoredRevision,
     lastWriteUnixMs: Math.max(lastWriteUnixMs, timeline?.unixMs ?? 0),
     isComplete: true,
+    isQuorate: true,
+    hasOutlasted: false,
     servingSinceUnixMs: undefined,
   };
 }
 
 /**
- * Clocks differ, so an answer's times count as ages. What the answer has taken makes the other
- * timeline older, and our own writes younger; so it can only keep this member from stopping.
+ * Two clocks may differ, and one may have been set since. So a time in an answer is read both as it
+ * stands and as an age, and the reading counts that keeps this member from stopping.
  */
 export function otherSideOf(
   answer: Answer,
@@ -191,11 +199,18 @@ export function otherSideOf(
   const { history } = answer.standing;
   const timeline = history && answer.standing.timeline?.id ? answer.standing.timeline : undefined;
   const { unixMs = 0, lastWriteUnixMs = 0 } = history ?? {};
-  const isRemoval = history?.hasRemovedAsker === true && answer.relation !== 'other-cluster';
+  const byOwnClock = (thenUnixMs = 0): number =>
+    thenUnixMs > unixMs ? 0 : Math.min(thenUnixMs, answer.askedUnixMs - (unixMs - thenUnixMs));
+  // A forced start gets its id, and with it its time, in a moment.
+  const isForking = answer.standing.timeline?.id === '';
+  const isRemoval =
+    history?.hasRemovedAsker === true && answer.relation !== 'other-cluster' && !isForking;
   const isAtVoter = !member.isLearner && isAt(answer, member.peerUrls);
   return {
     timeline,
-    beganUnixMs: answer.askedUnixMs - Math.max(unixMs - (timeline?.unixMs ?? 0), 0),
+    restoredRevision: history?.restoredRevision ?? 0,
+    beganUnixMs: byOwnClock(timeline?.forkUnixMs),
+    servesSinceUnixMs: answer.answeredUnixMs - (unixMs - (timeline?.unixMs ?? 0)),
     hasWrites: lastWriteUnixMs > (timeline?.unixMs ?? 0),
     hasLeader: history?.leader === 'now',
     contact: isRemoval ? 'removed-us' : isAtVoter ? 'at-voter' : 'none',
@@ -203,5 +218,6 @@ export function otherSideOf(
 }
 
 function lastWriteOf({ standing: { history }, answeredUnixMs }: Answer): number {
-  return history ? answeredUnixMs - (history.unixMs - history.lastWriteUnixMs) : 0;
+  const { unixMs = 0, lastWriteUnixMs = 0 } = history ?? {};
+  return Math.max(lastWriteUnixMs, answeredUnixMs - (unixMs - lastWriteUnixMs));
 }

@@ -11,6 +11,7 @@ import { EMPTY_ORIGIN, plainOrigin } from './facts.js';
 import { DEFAULT_TOKEN } from './identity.js';
 import type { OwnData } from './landmarks.js';
 import type { PeerTimelines } from './peer-timelines.js';
+import type { TimelineFile } from './timeline-file.js';
 
 /** Raft may drop a proposal, for example while the leadership is transferred. */
 const REPEAT_MS = 5000;
@@ -19,6 +20,7 @@ export interface TimelineKeeperDependencies {
   readonly scope: Scope;
   readonly random: Random;
   readonly known: PeerTimelines;
+  readonly file: Pick<TimelineFile, 'lastWriteUnixMs'>;
   readonly peers: Pick<PeerLink, 'isConnected'>;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
   readonly publisher: Pick<Publisher, 'proposeTimeline'>;
@@ -109,10 +111,11 @@ export class TimelineKeeper {
   }
 
   #withId(fork: Timeline | undefined): Timeline {
-    const { scope, random } = this.#dependencies;
+    const { scope, random, file } = this.#dependencies;
     const { log, state } = this.#data;
     const { store, backend, cluster } = state;
     const { revision } = store;
+    const unixMs = Math.floor(scope.unixMs());
     // An initial member that began empty may since have got the data of a restored one.
     const isEmpty = plainOrigin(log.origin) === EMPTY_ORIGIN && cluster.restoredRevision === 0;
     const begun = fork ?? forkOf(undefined, isEmpty ? 'bootstrap' : 'upgrade', 0);
@@ -125,7 +128,10 @@ export class TimelineKeeper {
       id: random.bytes(16).toString('hex'),
       kind: isLate ? 'upgrade' : begun.kind,
       token: this.#tokenOf(begun),
-      unixMs: Math.floor(scope.unixMs()),
+      // Before the first write of a client, the restore itself is the last write.
+      forkUnixMs:
+        begun.kind === 'restore' ? Math.min(Math.floor(file.lastWriteUnixMs), unixMs) : unixMs,
+      unixMs,
       index: backend.consistentIndex,
       term: backend.consistentTerm,
       revision,

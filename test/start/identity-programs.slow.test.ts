@@ -89,7 +89,10 @@ test('an old member beside a restore with its token stops, and both ways on work
     for (const _ of [1, 2]) await assert.rejects(c.start(), /restored without this one/);
     assert.equal(starts(), 1, 'the second start is refused before the log is resumed');
 
-    await type(/stop the others for good, and run: ([^;]*)/.exec(c.output)?.[1] ?? assert.fail());
+    await type(
+      /stop the members of the other cluster for good, and run: ([^;]*)/.exec(c.output)?.[1] ??
+        assert.fail(),
+    );
     await assert.rejects(c.start(), /restored without this one/);
     assert.equal(starts(), 2);
 

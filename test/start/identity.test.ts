@@ -50,7 +50,7 @@ const JUST_RESTORED: Partial<Position> = {
 };
 const HISTORY: HistoryReport = {
   ...{ restoredRevision: 0, peerUrls: [], leader: 'now', hasRemovedAsker: false },
-  ...{ askerUnusedIndex: 0, unixMs: 0, lastWriteUnixMs: 0, isHeldBack: false },
+  ...{ askerUnusedIndex: 0, unixMs: 0, lastWriteUnixMs: 0, isHeldBack: false, outlasted: [] },
 };
 const EARLIER_VERSION: Standing = {
   clusterId: 1n,

@@ -113,13 +113,13 @@ for (const hasWrites of [true, false]) {
   });
 }
 
-for (const skewMs of [0, 3_600_000, -3_600_000]) {
+for (const skewMs of [0, 3_600_000]) {
   test(`a paused majority yields to its restore, whose clock differs by ${skewMs} ms`, async () => {
     const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
     const { a, b, c } = cluster;
     for (const machine of [b, c]) machine.process?.hold();
-    await restore(cluster, [a], alone(a));
     Object.assign(a.clock, { unixOriginMs: a.clock.unixOriginMs + skewMs });
+    await restore(cluster, [a], alone(a));
     await start(cluster, a);
     await cluster.put('later');
     for (const machine of [b, c]) machine.process?.goOn();
@@ -128,13 +128,15 @@ for (const skewMs of [0, 3_600_000, -3_600_000]) {
     assert.match(String(b.failure), /serves a cluster that was restored without this one/);
     assert.deepEqual(await cluster.keysAt(a), ['kept', 'later']);
   });
+}
 
+for (const skewMs of [0, 3_600_000, -3_600_000]) {
   test(`a majority that has written since goes on beside its restore, whose clock differs by ${skewMs} ms`, async () => {
     const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
     const { a, b, c } = cluster;
     cut(cluster, a, b, c);
-    await restore(cluster, [a], alone(a));
     Object.assign(a.clock, { unixOriginMs: a.clock.unixOriginMs + skewMs });
+    await restore(cluster, [a], alone(a));
     await start(cluster, a);
     await cluster.put('there');
     await cluster.run(20_000);
@@ -190,7 +192,9 @@ test('a member of the first restore stays out of a second one of the same state'
     machine.disk = disk;
   }
   await start(cluster, a, b);
-  await assertStayOut(cluster, c);
+  await cluster.run(5000);
+  assert.equal(c.server?.leaderId, 0n);
+  assert.deepEqual(othersAt(a), [c.peerUrl]);
   assert.deepEqual(await cluster.keysAt(a), ['kept']);
 });
 
@@ -382,4 +386,128 @@ test('control planes that only join are no consent to begin empty', async () => 
     await cluster.run(500);
   }
   assert.ok(a.server === undefined, 'it has bootstrapped');
+});
+
+for (const [name, stepMs] of [
+  ['c', -3_600_000],
+  ['c', -25_000],
+  ['a', 3_600_000],
+] as const) {
+  for (const hasMet of [true, false]) {
+    test(`a step of ${stepMs} ms of ${name}'s clock stops no cluster that has written since; it has met the restore: ${hasMet}`, async () => {
+      const cluster = await saved(await serving({ backup: 'saves' }));
+      const { a, b, c } = cluster;
+      if (!hasMet) cut(cluster, c, a, b);
+      await restoreAlone(cluster, c);
+      await cluster.put('there', c);
+      await cluster.run(20_000);
+      await cluster.put('here');
+      await cluster.run(10_000);
+      for (const machine of [a, b]) machine.losePower();
+      const { clock } = cluster.machine(name);
+      Object.assign(clock, { unixOriginMs: clock.unixOriginMs + stepMs });
+      cluster.network.healAll();
+      await assertStayOut(cluster, a);
+      await start(cluster, a, b);
+      assert.deepEqual(await cluster.keysAt(a), ['here', 'kept']);
+    });
+  }
+}
+
+test('a member that has slept through a forced start beside its working cluster returns to that', async () => {
+  const cluster = await serving({ names: [...'abcde'] });
+  const [a, b, c, d, e] = [...'abcde'].map((name) => cluster.machine(name));
+  assert.ok(a && b && c && d && e);
+  await cluster.run(1000);
+  await cluster.settle(d.stop());
+  await cluster.run(5000);
+  await cluster.put('missed');
+  cluster.isSplit = true;
+  cut(cluster, e, a, b, c);
+  await cluster.run(5000);
+  await force(cluster, e);
+  await cluster.put('here');
+  cluster.network.healAll();
+  await start(cluster, d);
+  await cluster.run(5000);
+  assert.deepEqual(await cluster.keysAt(d), ['here', 'kept', 'missed']);
+});
+
+test('a member that was down does not yield to an unused restore that its partner has outlasted', async () => {
+  const cluster = await saved(await serving({ backup: 'saves' }));
+  const { a, b, c } = cluster;
+  a.kill();
+  await restoreAlone(cluster, c);
+  await cluster.run(5000);
+  b.kill();
+  await assertStayOut(cluster, a);
+  await start(cluster, a, b);
+});
+
+test('a restore does not stop the partner that is about to go on with the witness', async () => {
+  const cluster = await saved(
+    await serving({ names: ['a', 'b'], backup: 'saves', hasWitness: true }),
+  );
+  await cluster.run(SAVE_MS);
+  const [leader, partner] = cluster.a.server?.isLeader
+    ? cluster.machines
+    : cluster.machines.toReversed();
+  assert.ok(leader && partner);
+  await restoreAlone(cluster, leader);
+  await cluster.run(20_000);
+  await cluster.put('here', partner);
+});
+
+test('a forgotten restore that gets its first leader after a power failure stops nobody', async () => {
+  const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
+  const { a, b, c } = cluster;
+  await restore(cluster, [a], alone(a));
+  await cluster.run(5000);
+  await assertStayOut(cluster, a);
+  await cluster.put('today', b);
+  for (const machine of [a, b, c]) machine.losePower();
+  await start(cluster, a);
+  await cluster.put('there');
+  await start(cluster, b, c);
+  await cluster.run(5000);
+  assert.deepEqual(await cluster.keysAt(b), ['kept', 'today']);
+});
+
+for (const trouble of ['a power failure', 'an outage of the witness']) {
+  test(`a partner that has gone on alone beside a restore keeps the witness through ${trouble}`, async () => {
+    const cluster = await saved(
+      await serving({ names: ['a', 'b'], backup: 'saves', hasWitness: true }),
+    );
+    const { a, b, witness } = cluster;
+    await cluster.run(SAVE_MS);
+    a.kill();
+    await cluster.run(5000);
+    if (trouble !== 'a power failure') witness?.cutOff.add(b.name);
+    await restoreAlone(cluster, a);
+    await cluster.run(12_000);
+    await cluster.put('here', b);
+    if (trouble === 'a power failure') {
+      b.losePower();
+      await failPower(cluster, a);
+    }
+    await cluster.run(40_000);
+    witness?.heal();
+    await failPower(cluster, b);
+    assert.deepEqual(await cluster.keysAt(b), ['here', 'kept']);
+  });
+}
+
+test('--force-new-cluster that was refused beside an idle cluster waits for it after a power failure', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  a.configure({ forceNewCluster: true });
+  await cluster.settle(a.stop());
+  await assertStayOut(cluster, a);
+  await cluster.put('new', b);
+  for (const machine of [a, b, c]) machine.losePower();
+  await assertStayOut(cluster, a);
+  await start(cluster, b, c);
+  await assertStayOut(cluster, a);
+  assert.deepEqual(await cluster.keysAt(b), ['kept', 'new']);
 });

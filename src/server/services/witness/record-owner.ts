@@ -3,17 +3,19 @@ import type { Clock } from '../../../base/clock.js';
 import { descendsFrom, tokenDigest } from '../../../base/timeline.js';
 import type { Cluster } from '../../../membership/index.js';
 import type { NodeId } from '../../../raft/index.js';
+import type { PeerLink } from '../../peer-link.js';
 
 /** Earlier versions refuse a record with another field, so this is a second one beside it. */
 const OWNER_NAME = 'timeline';
 /**
- * A restore takes the witness from its parent only at first. Later, the parent may have gone on
+ * A restore takes the witness from its parent only at first, and in the process that began it. Later, the parent may have gone on
  * alone and taken writes, and be down just now.
  */
 const SUCCESSION_MS = 60_000;
 
 export interface RecordOwnerDependencies {
   readonly scope: Clock;
+  readonly peers: Pick<PeerLink, 'meetsOtherTimeline'>;
   readonly cluster: Pick<Cluster, 'timeline' | 'votingMembers' | 'member'>;
 }
 
@@ -21,11 +23,15 @@ export interface RecordOwnerDependencies {
 export class RecordOwner {
   readonly #localId: NodeId;
   readonly #dependencies: RecordOwnerDependencies;
+  readonly #startedUnixMs: number;
   #stored = '';
+  /** The parent runs and can be reached, so the meeting decides which of the two stops. */
+  #hasMetParent = false;
 
   constructor(localId: NodeId, dependencies: RecordOwnerDependencies) {
     this.#localId = localId;
     this.#dependencies = dependencies;
+    this.#startedUnixMs = Math.floor(dependencies.scope.unixMs());
   }
 
   /** Notes that the records of `lineage` are this cluster's. It never rejects, and tries again at the next call. */
@@ -48,8 +54,10 @@ export class RecordOwner {
 
   /** Whether this member was just restored from the cluster that owns `lineage`, in the place of one of its voters. */
   async isSuccessor(records: ConditionalRecords, lineage: string): Promise<boolean> {
-    const { cluster, scope } = this.#dependencies;
+    const { cluster, scope, peers } = this.#dependencies;
     const { timeline } = cluster;
+    this.#hasMetParent ||= peers.meetsOtherTimeline;
+    if (this.#hasMetParent || (timeline?.unixMs ?? 0) < this.#startedUnixMs) return false;
     if (timeline?.kind !== 'restore' || scope.unixMs() - timeline.unixMs > SUCCESSION_MS)
       return false;
     const text = (await records.read(OWNER_NAME))?.bytes.toString() ?? '';

@@ -47,7 +47,7 @@ export interface WitnessOptions {
   readonly tickMs: number;
 }
 
-export interface WitnessDependencies {
+export interface WitnessDependencies extends Pick<RecordOwnerDependencies, 'peers'> {
   readonly place: WitnessPlace;
   readonly scope: Scope;
   readonly random: Random;
@@ -303,7 +303,7 @@ export class Witness {
   }
 
   /**
-   * Knocks only once. A cluster that has answered would otherwise lose its record at its next
+   * Knocks only once in a process. A cluster that has answered would otherwise lose its record at its next
    * outage.
    */
   async #knockOnce(record: StoredRecord, version: string | undefined): Promise<void> {
