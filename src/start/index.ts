@@ -15,9 +15,10 @@
  *    as failed.
  * 6. **Every refusal names a command** that works as printed (`advice.ts`).
  * 7. **A member on another timeline is never counted, followed or voted for** (`identity.ts`).
+ *    It stops this one only if no client has written here since it began (`meeting.ts`).
  * 8. **A member stores what it has learned before it exits**: that its cluster exists
- *    (`known-cluster.ts`), that it was removed, that its data is outdated. A supervisor may start
- *    it again when nobody answers.
+ *    (`known-cluster.ts`), that it was removed, that its data is outdated, that a force was
+ *    refused. A supervisor may start it again when nobody answers.
  * 9. **A cluster is recognized by its members' addresses**, in incoming requests and in the backup,
  *    because edited flags may give another cluster id. Only a new `--initial-cluster-token` asks
  *    for a new cluster.

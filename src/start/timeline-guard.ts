@@ -353,10 +353,11 @@ export class TimelineGuard implements MessageGuard {
       if (answer.relation !== 'other-cluster') this.#allow(peer, mayLead ? term : undefined);
       return;
     }
+    // It is silent, so its headers decide.
     const own = timelineOf(this.#data);
-    const { id = own?.id ?? '' } = peer.label ?? {};
-    if (own?.id ? id === own.id : continues(own, id) || !descendsFrom(own, id))
-      this.#allow(peer, term);
+    const { id = '' } = peer.label ?? {};
+    if (peer.label === null || (id !== '' && id === own?.id)) this.#trustOf(peer).level = 'full';
+    else if (!own?.id && (continues(own, id) || !descendsFrom(own, id))) this.#allow(peer, term);
     else if (id === '' || continues(own, id)) this.#allow(peer);
   }
 

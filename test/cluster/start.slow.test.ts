@@ -102,12 +102,12 @@ test('a member that has begun anew alone stops when the others of its old cluste
   const cluster = await Cluster.start(context, { size: 1 });
   const first = await cluster.waitForLeader();
   const others = [await cluster.add('second'), await cluster.add('third')];
+  await first.client.put('key', 'old');
   for (const member of cluster.members) await member.kill();
   rmSync(first.dataDirectory, { recursive: true });
   // Its first settings name nobody whom it could ask.
   first.create(`${first.name}=${first.peerUrl}`, 'new');
   await first.start();
-  await first.client.put('key', 'alone');
   await Promise.all(others.map((member) => member.start()));
   await first.waitForOwnEnd();
   assert.match(first.output, /this data directory was emptied or restored/);
@@ -116,7 +116,7 @@ test('a member that has begun anew alone stops when the others of its old cluste
     await first.start().catch(() => {});
     await first.waitForOwnEnd();
   }
-  assert.equal(await others[0]?.client.get('key'), undefined);
+  assert.equal((await others[0]?.client.get('key'))?.value.toString(), 'old');
 });
 
 test('a member that was not restored gets the restored data from the others', async (context) => {

@@ -511,3 +511,20 @@ test('--force-new-cluster that was refused beside an idle cluster waits for it a
   await assertStayOut(cluster, a);
   assert.deepEqual(await cluster.keysAt(b), ['kept', 'new']);
 });
+
+for (const hasWrites of [false, true]) {
+  test(`a control plane that has begun anew stops for its old cluster, unless it has writes: ${hasWrites}`, async () => {
+    const cluster = await upgraded();
+    const { a, b, c } = cluster;
+    for (const machine of [b, c]) machine.kill();
+    a.loseDisk();
+    await start(cluster, a);
+    if (hasWrites) await cluster.put('anew');
+    await start(cluster, b, c);
+    await cluster.run(5000);
+    assert.deepEqual(await cluster.keysAt(b), ['kept']);
+    if (!hasWrites) return assert.match(String(a.failure), /takes it for one of its cluster/);
+    assert.deepEqual(await cluster.keysAt(a), ['anew']);
+    assert.deepEqual([a, b].map(othersAt), [[b.peerUrl, c.peerUrl], [a.peerUrl]]);
+  });
+}
