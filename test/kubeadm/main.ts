@@ -249,10 +249,31 @@ describe('three control planes', () => {
     await assertNeverServed(lost);
   }
 
+  /** "kubeadm: one control plane has lost its data", which leaves the manifest as it is. */
+  async function loseDataAndReplace(lost: KubernetesNode): Promise<void> {
+    await loseData(lost);
+    const before = await lost.run(`cat ${manifest}`);
+    await UNDER_KUBEADM.replace(hostOf(first), hostOf(lost));
+    assert.equal(await lost.run(`cat ${manifest}`), before);
+  }
+
   async function assertNeverServed(lost: KubernetesNode): Promise<void> {
     assert.doesNotMatch(await lost.run(`cat ${logs}/etcd/*`), /ready to serve client/);
     assert.notEqual((await hostOf(lost).attempt('kvorum get / --consistency=s')).exitCode, 0);
   }
+
+  test('the second has lost its disk, and is replaced with the list of two that kubeadm join wrote', async () => {
+    await assertHealthy('1-joined');
+    const written = await second.run(`cat ${manifest}`);
+    assert.match(written, /--initial-cluster-state=existing$/m);
+    const [, list = ''] = /--initial-cluster=(.*)/.exec(written) ?? [];
+    assert.deepEqual(list.split(',').sort(), [
+      'master1=https://10.0.0.1:2380',
+      'master2=https://10.0.0.2:2380',
+    ]);
+    await loseDataAndReplace(second);
+    await assertHealthy('2-replaced');
+  });
 
   test('after kubeadm upgrade, a manifest names only its own node', async () => {
     await second.run(upgrade);
@@ -260,15 +281,12 @@ describe('three control planes', () => {
       await second.run(`grep -o -- '--initial-cluster.*' ${manifest}`),
       '--initial-cluster=master2=https://10.0.0.2:2380\n',
     );
-    await assertHealthy('1-upgraded');
+    await assertHealthy('3-upgraded');
   });
 
   test('without its data, that control plane serves no empty store, and is replaced', async () => {
-    await loseData(second);
-    const before = await second.run(`cat ${manifest}`);
-    await UNDER_KUBEADM.replace(hostOf(first), hostOf(second));
-    assert.equal(await second.run(`cat ${manifest}`), before);
-    await assertHealthy('2-replaced');
+    await loseDataAndReplace(second);
+    await assertHealthy('4-replaced');
   });
 
   test('the survivor of a lost quorum goes on alone, and takes the others back', async () => {
@@ -279,7 +297,7 @@ describe('three control planes', () => {
     await third.run(`mv /etc/kubernetes/etcd.yaml ${manifest}`);
     await assertNeverServed(second);
     for (const other of [second, third]) await UNDER_KUBEADM.add(hostOf(first), hostOf(other));
-    await assertHealthy('3-forced');
+    await assertHealthy('5-forced');
   });
 
   test('a backup is restored on one control plane, and the others join it', async () => {
@@ -305,6 +323,6 @@ describe('three control planes', () => {
     for (const other of [second, third]) {
       await UNDER_KUBEADM.add(hostOf(first), hostOf(other), { isStopped: true });
     }
-    await assertHealthy('4-restored');
+    await assertHealthy('6-restored');
   });
 });
