@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import type { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
@@ -12,6 +11,9 @@ const PAUSE_MS = 4;
 const PAUSE_AFTER_ERROR_MS = 50;
 /** After these the outcome is open; anything else is a fault. */
 const OPEN_OUTCOMES: ReadonlySet<number> = new Set([1, 2, 4, 8, 13, 14]);
+
+/** What the writers need of a member. */
+export type Writable = Pick<ClusterMember, 'name' | 'client' | 'isServing'>;
 
 /** A write that was acknowledged: exactly this must be found, and seen by watchers. */
 export interface Acknowledged {
@@ -28,7 +30,7 @@ export class Ledger {
   readonly acknowledged: Acknowledged[] = [];
   /** How many requests ended without an answer. */
   openOutcomes = 0;
-  private readonly cluster: Cluster;
+  private readonly cluster: { readonly voters: readonly Writable[] };
   private readonly dice: Dice;
   /** What each key must hold; a set of several where the outcome of the last write is open. */
   private readonly expected = new Map<string, ReadonlySet<string | undefined>>();
@@ -36,10 +38,12 @@ export class Ledger {
   /** While set, no further requests are made. */
   isPaused = false;
   private isStopping = false;
+  /** The last request of each writer. */
+  private readonly requests: Promise<void>[] = [];
   private failure: unknown;
 
   /** Starts at once. */
-  constructor(cluster: Cluster, dice: Dice, writers: number) {
+  constructor(cluster: Ledger['cluster'], dice: Dice, writers: number) {
     this.cluster = cluster;
     this.dice = dice;
     this.writers = Array.from({ length: writers }, (_, writer) => this.write(writer));
@@ -50,6 +54,12 @@ export class Ledger {
     if (this.failure !== undefined) throw this.failure;
   }
 
+  /** Sets `isPaused`, and waits for the requests that are under way. */
+  async pause(): Promise<void> {
+    this.isPaused = true;
+    await Promise.all(this.requests);
+  }
+
   async stop(): Promise<void> {
     this.isStopping = true;
     await Promise.all(this.writers);
@@ -57,7 +67,7 @@ export class Ledger {
   }
 
   /** Compares what a member holds with what was acknowledged; nobody may write meanwhile. */
-  async verify(member: ClusterMember): Promise<void> {
+  async verify(member: Writable): Promise<void> {
     const { kvs } = await member.client.range(PREFIX);
     const stored = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
     for (const [key, allowed] of this.expected) {
@@ -72,7 +82,8 @@ export class Ledger {
   private async write(writer: number): Promise<void> {
     try {
       for (let count = 0; !this.isStopping; count++) {
-        if (!this.isPaused) await this.writeOnce(`${PREFIX}${writer}/`, count);
+        if (!this.isPaused) this.requests[writer] = this.writeOnce(`${PREFIX}${writer}/`, count);
+        await this.requests[writer];
         await delay(PAUSE_MS);
       }
     } catch (error) {
@@ -105,11 +116,7 @@ export class Ledger {
 }
 
 /** Returns the revision of the write. */
-async function send(
-  { client }: ClusterMember,
-  key: string,
-  value: string | undefined,
-): Promise<number> {
+async function send({ client }: Writable, key: string, value: string | undefined): Promise<number> {
   const options = { timeoutMs: REQUEST_TIMEOUT_MS };
   if (value !== undefined) return await client.put(key, value, options);
   const request = { key: Buffer.from(key) };

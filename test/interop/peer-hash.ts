@@ -11,7 +11,10 @@ interface Answer {
  * The HashKV of all revisions up to one, once the member has it. It is asked for on the peer port, as
  * members ask each other: there learners answer too.
  */
-export async function peerHash(member: ClusterMember, revision: number): Promise<number> {
+export async function peerHash(
+  member: Pick<ClusterMember, 'name' | 'peerUrl'>,
+  revision: number,
+): Promise<number> {
   let answer: Answer = { status: 0, text: 'never asked' };
   try {
     await waitUntil(`revision ${revision} on ${member.name}`, async () => {
