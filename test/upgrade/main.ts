@@ -130,6 +130,12 @@ class Machine {
     this.isServing = true;
   }
 
+  /** Starts it after it has missed some hundred writes. With a short log, it must get a snapshot. */
+  async catchUp(): Promise<void> {
+    await this.start();
+    assert.equal(/restored snapshot/.test(this.output), this.hasShortLog, 'it got a snapshot');
+  }
+
   /** Starts it, but sends it no writers. */
   launch(): Promise<void> {
     const { name, dataDirectory, release } = this;
@@ -489,8 +495,7 @@ async function sleepThroughUpgrade(deployment: Deployment): Promise<void> {
   assert.equal(timeline.kind, 'upgrade');
   await deployment.progress(300);
 
-  await sleeper.start();
-  assert.equal(/restored snapshot/.test(sleeper.output), sleeper.hasShortLog, 'it got a snapshot');
+  await sleeper.catchUp();
   await deployment.progress();
   await deployment.lead(sleeper);
   await deployment.verify();
@@ -498,9 +503,9 @@ async function sleepThroughUpgrade(deployment: Deployment): Promise<void> {
   assert.equal((await deployment.finish()).id, timeline.id);
 }
 
-/** With a short log, the old program truncates the WAL behind the entry with the id. */
+/** With a short log, the old program truncates the WAL behind the entry with the id, and sends a snapshot without it. */
 async function rollBack(deployment: Deployment): Promise<void> {
-  const [first] = deployment.voters;
+  const [first, second] = deployment.voters;
   const old = first.release;
   await deployment.install(CURRENT, ...deployment.voters);
   const timeline = await deployment.commonTimeline(deployment.voters);
@@ -508,7 +513,9 @@ async function rollBack(deployment: Deployment): Promise<void> {
 
   await deployment.install(old, first);
   await deployment.lead(first);
+  await second.stop();
   await deployment.progress(300);
+  await second.catchUp();
   await deployment.verify();
   await deployment.install(CURRENT, first);
   assert.equal((await deployment.finish()).id, timeline.id);
