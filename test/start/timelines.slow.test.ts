@@ -528,3 +528,17 @@ for (const hasWrites of [false, true]) {
     assert.deepEqual([a, b].map(othersAt), [[b.peerUrl, c.peerUrl], [a.peerUrl]]);
   });
 }
+
+test("the comparison of keys raises no alarm for another cluster at a member's address", async () => {
+  const cluster = await serving({ names: ['a', 'b'], server: { stateCheckIntervalMs: 1000 } });
+  const { a, b } = cluster;
+  const operator = new Operator(() => cluster.machines, cluster.scheduler);
+  await cluster.run(6000);
+  await cluster.settle(operator.remove(b).then(() => operator.add(b)));
+  cluster.isSplit = true;
+  b.renew({ ...alone(b), initialClusterToken: 'another' });
+  await start(cluster, b);
+  await writeMany(cluster, 'k', b);
+  await cluster.run(20_000);
+  await cluster.put('later', a);
+});

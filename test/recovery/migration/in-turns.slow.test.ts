@@ -43,7 +43,12 @@ describe('etcd and this member in turns', { skip }, () => {
     assert.deepEqual(await holdingsOf(own.clientAddress), held);
     await clientOf(test, own.clientAddress).put('third', 'of kvorum');
     const heldLater = await holdingsAfter(own);
-    assert.deepEqual(readdirSync(join(dataDirectory, 'member')).sort(), ['backend', 'snap', 'wal']);
+    assert.deepEqual(readdirSync(join(dataDirectory, 'member')).sort(), [
+      'backend',
+      'snap',
+      'timeline',
+      'wal',
+    ]);
     assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), heldLater);
     assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), heldLater);
   });

@@ -80,7 +80,12 @@ describe('the data of an etcd', () => {
     assert.deepEqual(steps, ['data checked', 'backend written', 'backend in place']);
     for (const name of steps) {
       await assertHoldsAll(join(dir, name), expected);
-      assert.deepEqual(readdirSync(join(dir, name, 'member')), ['backend', 'snap', 'wal']);
+      assert.deepEqual(readdirSync(join(dir, name, 'member')), [
+        'backend',
+        'snap',
+        'timeline',
+        'wal',
+      ]);
     }
   });
 
@@ -99,7 +104,7 @@ describe('the data of an etcd', () => {
       if (name === 'data checked') commitTransaction(database);
     };
     await assert.rejects(takeOver(dataDir, step), /snap\/db was changed by etcd in the meantime/);
-    assert.deepEqual(readdirSync(join(dataDir, 'member')), ['snap', 'wal']);
+    assert.deepEqual(readdirSync(join(dataDir, 'member')), ['snap', 'timeline', 'wal']);
   });
 
   it('is left as it was if the disk is full, which the member says', async (test) => {

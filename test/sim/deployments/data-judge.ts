@@ -116,8 +116,10 @@ export class DataJudge {
       assert.fail(`${life} of ${timeline.name} ${harm} the data of ${other}, such as ${foreign}`);
     }
     const state = `${timeline.name}, revision ${revision}`;
-    const first = this.#states.get(state) ?? { life, keys: keys.join() };
-    this.#states.set(state, first);
+    // Two timelines that begin in the same millisecond have the same name.
+    const id = `${this.#books.timelines.indexOf(timeline)} ${revision}`;
+    const first = this.#states.get(id) ?? { life, keys: keys.join() };
+    this.#states.set(id, first);
     assert.ok(first.keys === keys.join(), `${life} and ${first.life} differ in ${state}`);
     const result = new Set(keys);
     this.#checked.set(server, { revision, keys: result });

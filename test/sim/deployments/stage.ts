@@ -32,6 +32,9 @@ export async function untilHealthy({ site, books, clients }: Stage): Promise<voi
   }
   const { key = '' } = books.wanted?.owed.at(-1) ?? {};
   await site.insist('the last write does not get everywhere', () => {
-    return machines.every((each) => hasKey(each, key)) && (bucket?.hasKey(key) ?? true);
+    return (
+      machines.every((each) => hasKey(each, key)) &&
+      (!bucket || (bucket.hasKey(key) && bucket.hasFullBackup))
+    );
   });
 }

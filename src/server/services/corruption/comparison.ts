@@ -5,7 +5,7 @@ import type { ClusterQueries, StorePosition } from '../../../peer/index.js';
 import type { LinearizableReads } from '../../replication/linearizable-reads.js';
 import type { RaftDriver } from '../../replication/raft-driver.js';
 import { outvoted } from './compaction-hash-check.js';
-import { hashRefusal, type PeerHash, type PeerHashes } from './peer-hashes.js';
+import { hasAnswered, hashRefusal, type PeerHash, type PeerHashes } from './peer-hashes.js';
 
 /** Time for the others to apply the revision. */
 const HEAD_START_MS = 1000;
@@ -105,7 +105,11 @@ async function ask(
   const positionOf = ({ peerUrls }: Member) => queries.fact(peerUrls, 'position').catch(() => null);
   const hashes = await peerHashes.at(revision, timeoutMs);
   return await Promise.all(
-    hashes.map(async (each) => ({ ...each, position: await positionOf(each.peer) })),
+    // Whatever runs at an address reports its position, also a member of another cluster or timeline.
+    hashes.map(async (each) => ({
+      ...each,
+      position: hasAnswered(each) ? await positionOf(each.peer) : null,
+    })),
   );
 }
 

@@ -24,6 +24,10 @@ export function hashRefusal(error: unknown): HashRefusal {
   return 'unknown';
 }
 
+/** Whether a member of this cluster has answered, with its hash or without the revision. */
+export const hasAnswered = ({ hash, error }: PeerHash): boolean =>
+  hash !== undefined || ['compacted', 'future'].includes(hashRefusal(error));
+
 export interface PeerHashesDependencies {
   readonly cluster: Pick<Cluster, 'membersExcept' | 'clusterId'>;
   readonly queries: Pick<ClusterQueries, 'hashKv'>;
@@ -47,25 +51,28 @@ export class PeerHashes {
   at(revision: number, timeoutMs?: number): Promise<PeerHash[]> {
     const others = this.#dependencies.cluster.membersExcept(this.#localId);
     const asked = others.filter(({ peerUrls }) => peerUrls.length > 0);
-    return Promise.all(asked.map((peer) => this.#ask(peer, revision, timeoutMs)));
+    return Promise.all(asked.map((peer) => this.#askIfOurs(peer, revision, timeoutMs)));
+  }
+
+  /** Other data at a member's address is no corruption of this cluster. It may have started just now. */
+  async #askIfOurs(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
+    const { peers } = this.#dependencies;
+    if (!peers?.isOfOtherHistory(peer.id)) {
+      const answer = await this.#ask(peer, revision, timeoutMs);
+      if (hasAnswered(answer)) await peers?.identify(peer.id);
+      if (!peers?.isOfOtherHistory(peer.id)) return answer;
+    }
+    return { peer, hash: undefined, error: new Error('its data is from another timeline') };
   }
 
   /** Sends the request to the member's URLs, one after the other. */
   async #ask(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
-    const { queries, cluster, peers } = this.#dependencies;
-    const ignored = (): PeerHash | undefined =>
-      peers?.isOfOtherHistory(peer.id)
-        ? { peer, hash: undefined, error: new Error('its data is from another timeline') }
-        : undefined;
-    const known = ignored();
-    if (known !== undefined) return known;
+    const { queries, cluster } = this.#dependencies;
     let lastError: unknown;
     for (const url of peer.peerUrls) {
       try {
         const hash = await queries.hashKv(url, cluster.clusterId, revision, timeoutMs);
-        // It may have just started on other data, which is no corruption of this cluster.
-        await peers?.identify(peer.id);
-        return ignored() ?? { peer, hash, error: undefined };
+        return { peer, hash, error: undefined };
       } catch (error) {
         lastError = error;
         this.#logger.warn('failed hash kv request', {
