@@ -6,6 +6,7 @@ import { BlankPeerHandler } from '../../../src/http/index.js';
 import type { Message } from '../../../src/raft/index.js';
 import { BootstrapError } from '../../../src/server/errors.js';
 import { EMPTY_ORIGIN } from '../../../src/start/facts.js';
+import { TimelineFile } from '../../../src/start/timeline-file.js';
 import { TimelineGuard } from '../../../src/start/timeline-guard.js';
 import { TimelineJudge } from '../../../src/start/timeline-judge.js';
 import { TimelineKeeper } from '../../../src/start/timeline-keeper.js';
@@ -104,11 +105,15 @@ const PLANTED: Readonly<Record<string, Bug>> = {
     verdict: /has mixed in the data of/,
     plant: trustingEmptyMembers,
   },
-  'members that forget their last write yield to a forgotten restore': {
-    cases: /test restore, writes: old/,
-    verdict: /a majority of the bootstrap at \d+ is up, and does not serve/,
-    plant: instead(TimelineJudge.prototype, 'lastWriteUnixMs', { get: () => 0 }),
-  },
+  'members that forget their last write and what they have outlasted yield to a forgotten restore':
+    {
+      cases: /test restore, writes: old/,
+      verdict: /a majority of the bootstrap at \d+ is up, and does not serve/,
+      plant: all(
+        instead(TimelineJudge.prototype, 'lastWriteUnixMs', { get: () => 0 }),
+        instead(TimelineFile.prototype, 'outlast', { async value() {} }),
+      ),
+    },
 };
 
 for (const [name, { cases, verdict, plant, logger = silentLogger }] of Object.entries(PLANTED)) {
