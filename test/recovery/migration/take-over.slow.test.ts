@@ -104,7 +104,7 @@ describe('the data of an etcd', () => {
       if (name === 'data checked') commitTransaction(database);
     };
     await assert.rejects(takeOver(dataDir, step), /snap\/db was changed by etcd in the meantime/);
-    assert.deepEqual(readdirSync(join(dataDir, 'member')), ['snap', 'timeline', 'wal']);
+    assert.deepEqual(readdirSync(join(dataDir, 'member')), ['snap', 'wal']);
   });
 
   it('is left as it was if the disk is full, which the member says', async (test) => {
