@@ -96,7 +96,7 @@ test('an old member beside a restore with its token stops, and both ways on work
     await assert.rejects(c.start(), /restored without this one/);
     assert.equal(starts(), 2);
 
-    const [, printed = ''] = /settings that this prints: ([^"]*)/.exec(c.output) ?? assert.fail();
+    const [, printed = ''] = /settings that this prints: ([^";]*)/.exec(c.output) ?? assert.fail();
     const replaced = type(printed.replace('=URL', `=${a.clientUrl}`));
     await waitUntil('the learner', async () =>
       /"isLearner":true/.test(await (await fetch(`${a.peerUrl}/members`)).text()),
