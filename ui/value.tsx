@@ -21,8 +21,8 @@ type Form = 'YAML' | 'JSON' | 'text' | 'hex';
 /** Bytes that are shown as hex; nobody reads more of them. */
 const MAX_HEX_BYTES = 16 * 1024;
 const ROW_BYTES = 16;
-/** An object in protobuf begins with `k8s`; all others are JSON. */
-const PROTOBUF_START = 'k'.charCodeAt(0);
+/** The first byte of an object in protobuf, and of one in CBOR; all others are JSON. */
+const BINARY_STARTS = ['k'.charCodeAt(0), 0xd9];
 
 /** A value in a form that fits it, and in others on demand. */
 export function Value({ pair }: { readonly pair: Pair }) {
@@ -95,7 +95,7 @@ function formsOf({ is, isMasked }: YamlDocument, bytes: Uint8Array): readonly Fo
   if (isMasked) return ['YAML'];
   switch (is) {
     case 'object':
-      return bytes[0] === PROTOBUF_START
+      return BINARY_STARTS.includes(bytes[0] ?? 0)
         ? ['YAML', 'text', 'hex']
         : ['YAML', 'JSON', 'text', 'hex'];
     case 'json':

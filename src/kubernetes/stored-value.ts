@@ -1,4 +1,5 @@
 import { toExactText } from './bytes.js';
+import { CborError, isCbor, readCbor } from './cbor.js';
 import { MessageDecoder } from './decode.js';
 import { readJson } from './json.js';
 import { MessageError, readFields } from './message-reader.js';
@@ -9,11 +10,12 @@ import { type Fields, isFields, type Value } from './yaml.js';
 export type StoredValue =
   | {
       readonly is: 'object';
+      readonly encoding: 'protobuf' | 'json' | 'cbor';
       /** `apiVersion`, `kind`, `metadata` and all other fields. */
       readonly object: Fields;
       /** Fields written by a newer Kubernetes; they are missing in the object. */
       readonly unknownFields: readonly string[];
-      /** Whether its JSON gives a name twice; the object has the last value. */
+      /** Whether its JSON or CBOR gives a name twice; the object has the last value. */
       readonly repeatsName?: boolean;
     }
   | { readonly is: 'json'; readonly json: Value; readonly repeatsName: boolean }
@@ -44,6 +46,7 @@ export function readStoredValue(value: Uint8Array): StoredValue {
     return { is: 'encrypted', how };
   }
   if (beginning.startsWith(PROTOBUF)) return readProtobuf(value.subarray(PROTOBUF.length));
+  if (isCbor(value)) return readAsCbor(value);
   const text = toExactText(value);
   if (text === undefined) return { is: 'binary' };
   return (/^\s*[{[]/.test(text) ? readAsJson(text) : undefined) ?? { is: 'text', text };
@@ -63,7 +66,7 @@ function readProtobuf(envelope: Uint8Array): StoredValue {
     const decoder = new MessageDecoder();
     const fields = decoder.decode(type, raw);
     const object = { apiVersion, kind, ...(isFields(fields) ? fields : {}) };
-    return { is: 'object', object, unknownFields: decoder.unknownFields };
+    return { is: 'object', encoding: 'protobuf', object, unknownFields: decoder.unknownFields };
   } catch (error) {
     if (!(error instanceof MessageError)) throw error;
     return { is: 'unreadable', what, kind, reason: error.message };
@@ -99,19 +102,36 @@ function messageOf(apiVersion: string, kind: string): string | undefined {
   return messageType(message) === undefined ? undefined : message;
 }
 
+function readAsCbor(bytes: Uint8Array): StoredValue {
+  try {
+    const { value: object, repeatsName, exceedsJson } = readCbor(bytes);
+    // Other programs store CBOR too.
+    if (!isObject(object)) return { is: 'binary' };
+    if (!exceedsJson)
+      return { is: 'object', encoding: 'cbor', object, unknownFields: [], repeatsName };
+    const kind = String(object.kind);
+    const reason = 'it has a value that JSON cannot express';
+    return { is: 'unreadable', what: `${object.apiVersion} ${kind}`, kind, reason };
+  } catch (error) {
+    if (!(error instanceof CborError)) throw error;
+    return { is: 'unreadable', what: 'an object in CBOR', kind: undefined, reason: error.message };
+  }
+}
+
 function readAsJson(text: string): StoredValue | undefined {
   let repeatsName = false;
   try {
     const json = readJson(text, () => {
       repeatsName = true;
     });
-    if (isObject(json)) return { is: 'object', object: json, unknownFields: [], repeatsName };
+    if (isObject(json))
+      return { is: 'object', encoding: 'json', object: json, unknownFields: [], repeatsName };
     return { is: 'json', json, repeatsName };
   } catch (error) {
     // Valid, but too deep to read. It is not plain text: it may be a Secret.
     if (!(error instanceof RangeError)) return undefined;
     const json = JSON.parse(text) as Value;
-    if (isObject(json)) return { is: 'object', object: json, unknownFields: [] };
+    if (isObject(json)) return { is: 'object', encoding: 'json', object: json, unknownFields: [] };
     return { is: 'json', json, repeatsName };
   }
 }

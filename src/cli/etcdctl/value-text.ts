@@ -23,6 +23,8 @@ const CONTROL_CHARACTERS = /[^\P{Cc}\t\r\n]/u;
 
 /** The first bytes of a Kubernetes object in protobuf. */
 const KUBERNETES_OBJECT = Buffer.from('k8s\0');
+/** The first bytes of one in CBOR. */
+const CBOR_OBJECT = Buffer.from('d9d9f7', 'hex');
 /** Any object that an API server has stored as JSON has this field. */
 const KIND = '"kind"';
 const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
@@ -32,11 +34,11 @@ const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
  * if it is not text. The data of Secrets is masked.
  */
 function textOf(value: Buffer): string | undefined {
-  const isProtobuf = value.indexOf(KUBERNETES_OBJECT) === 0;
-  if (isProtobuf || value.includes(KIND) || value.includes('"Secret"')) {
+  const isEncoded = [KUBERNETES_OBJECT, CBOR_OBJECT].some((start) => value.indexOf(start) === 0);
+  if (isEncoded || value.includes(KIND) || value.includes('"Secret"')) {
     const { is, text, isMasked } = toDocument(value, NAMES_OF_SECRETS);
     if (isMasked || is === 'object') return text;
-    if (isProtobuf) return undefined;
+    if (isEncoded) return undefined;
   }
   if (!isUtf8(value)) return undefined;
   const text = value.toString();
