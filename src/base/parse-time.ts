@@ -44,14 +44,24 @@ export function parseTime(given: string): number | undefined {
 
 const twoDigits = (number: number | string): string => String(number).padStart(2, '0');
 
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1e3, m: 60e3, h: 3600e3, d: 86_400e3 };
-const AMOUNT = /(\d{1,6}(?:\.\d+)?) ?(sec(?:ond)?s?|min(?:ute)?s?|hours?|days?|[smhd]) ?/gy;
+const UNIT_MS: Readonly<Record<string, number>> = {
+  s: 1e3,
+  m: 60e3,
+  h: 3600e3,
+  d: 86_400e3,
+  w: 604_800e3,
+};
+const COUNT = String.raw`(\d{1,6}(?:\.\d+)?) ?|(?:an?|one) `;
+const UNIT = 'sec(?:ond)?s?|min(?:ute)?s?|h(?:ou)?rs?|days?|w(?:ee)?ks?|[smhdw]';
+const AMOUNT = new RegExp(`(?:${COUNT})(${UNIT}),? ?(?:and (?!ago))?`, 'gy');
 
 /** How many milliseconds ago `10m ago`, `1h30m ago` or `2 days ago` is; undefined for other texts. */
 export function parseAge(given: string): number | undefined {
-  const text = unquoted(given);
+  // A capital M often means months.
+  if (/\d\s*M(?![A-Za-z])/.test(given)) return undefined;
+  const text = unquoted(given).toLowerCase().replaceAll(/\s+/g, ' ');
   let [ageMs, end] = [0, 0];
-  for (const [part, count, unit = ''] of text.matchAll(AMOUNT)) {
+  for (const [part, count = '1', unit = ''] of text.matchAll(AMOUNT)) {
     ageMs += Number(count) * (UNIT_MS[unit.charAt(0)] as number);
     end += part.length;
   }

@@ -60,6 +60,11 @@ test('an age is read only with its unit and the word "ago"', () => {
     '2 days ago': 172_800,
     '1.5 hours ago': 5400,
     '1 min 5s ago': 65,
+    '10 Minutes  Ago': 600,
+    '2 hrs ago': 7200,
+    'an hour ago': 3600,
+    '1 week ago': 604_800,
+    'a day, 1 hour and 30 mins ago': 91_800,
   };
   for (const [text, seconds] of Object.entries(ages))
     assert.equal(parseAge(text), seconds * 1000, text);
@@ -71,6 +76,10 @@ test('an age is read only with its unit and the word "ago"', () => {
     '-10m ago',
     '1M ago',
     '1 month ago',
+    '1 M ago',
+    'a month ago',
+    'hours ago',
+    '1h and ago',
     '10ms ago',
     'x 1m ago',
   ]) {
