@@ -57,6 +57,19 @@ function faultOf(kind: OptionSpec['kind'], text: string): string | undefined {
   }
 }
 
+/** As many as `Thu Dec 17 09:30:00 AM UTC 2026` has, and some more. */
+const MAX_VALUE_WORDS = 10;
+
+/** Takes the words that complete a value out of `rest`. */
+function wholeValue({ isWhole }: OptionSpec, first: string, rest: string[]): string {
+  if (isWhole === undefined || isWhole(first)) return first;
+  for (let count = Math.min(rest.length, MAX_VALUE_WORDS); count > 0; count--) {
+    if (isWhole([first, ...rest.slice(0, count)].join(' ')))
+      return [first, ...rest.splice(0, count)].join(' ');
+  }
+  return first;
+}
+
 /** Each flag has a value, a boolean too (`--hex=false`), and `--no-x` is a name like any other. */
 export class Flag extends Option {
   readonly kind: OptionSpec['kind'];
@@ -106,7 +119,7 @@ export class PflagCommand extends Command {
     return flag;
   }
 
-  /** Respells each flag as `--name=value` or `--name value`, up to the first unknown one. */
+  /** Respells each flag as `--name=value`, up to the first unknown one. */
   override parseOptions(argv: string[]): ParseOptionsResult {
     const words: string[] = [];
     const rest = [...argv];
@@ -122,10 +135,20 @@ export class PflagCommand extends Command {
       this.#lastFlag = word;
       const { spec, value } = readFlag(word, this.#specs);
       if (spec === undefined) return { ...super.parseOptions(words), unknown: [word] };
-      if (value === undefined) words.push(`--${spec.name}`, ...rest.splice(0, 1));
-      else words.push(`--${spec.name}=${value}`);
+      const text = value ?? (this.#isValue(rest[0]) ? undefined : spec.missingText);
+      const first = text ?? rest.shift();
+      words.push(
+        first === undefined ? `--${spec.name}` : `--${spec.name}=${wholeValue(spec, first, rest)}`,
+      );
     }
     return super.parseOptions(words);
+  }
+
+  #isValue(word: string | undefined): boolean {
+    const [name] = word?.split('=') ?? [];
+    const names = (spec: OptionSpec): boolean =>
+      name === `--${spec.name}` || (spec.short !== undefined && word === `-${spec.short}`);
+    return word !== undefined && !this.#specs.some(names);
   }
 
   override error(message: string, { code }: ErrorOptions = {}): never {
