@@ -16,6 +16,7 @@ export interface Lifecycle {
   readonly owners: readonly Owner[];
   readonly finalizers: readonly string[];
   readonly isBeingDeleted: boolean;
+  readonly deletionTimestamp: string | undefined;
   /** The node ports and cluster IPs of a Service, which the API server reserves in other keys. */
   readonly addresses: readonly string[];
 }
@@ -50,12 +51,14 @@ export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined
   const account = fieldsOf(metadata.annotations)[ACCOUNT_UID];
   if (kind === 'Secret' && typeof account === 'string')
     owners.push({ id: account, kind: 'ServiceAccount' });
+  const [deletionTimestamp] = textsOf([metadata.deletionTimestamp ?? null]);
   return {
     id: idOf(object.kind, metadata),
     kind,
     owners,
     finalizers: textsOf(metadata.finalizers),
-    isBeingDeleted: typeof metadata.deletionTimestamp === 'string',
+    isBeingDeleted: deletionTimestamp !== undefined,
+    deletionTimestamp,
     addresses: kind === 'Service' ? addressesOf(fieldsOf(object.spec)) : [],
   };
 }

@@ -1,0 +1,69 @@
+import { toText } from './bytes.js';
+import { MessageError, readFields } from './message-reader.js';
+import { readStoredValue } from './stored-value.js';
+import { type Fields, isFields, type Value } from './yaml.js';
+
+/** What an API server must know to decode a stored object. */
+export interface StoredForm {
+  /** The provider and its key, such as `aescbc:v1:key1`; empty if the object is not encrypted. */
+  readonly encryption: string;
+  /** Encryption hides the rest. */
+  readonly encoding?: 'protobuf' | 'json' | 'cbor';
+  readonly apiVersion?: string;
+  /** Of a CustomResourceDefinition: the versions that it defines, and those that its objects may have. */
+  readonly definition?: { readonly versions: string[]; readonly storedVersions: string[] };
+}
+
+const KMS_V2 = 'kms:v2:';
+/** In Kubernetes' message `EncryptedObject`. */
+const KEY_ID_FIELD = 2;
+/** Kubernetes allows no longer id. */
+const MAX_KEY_ID_BYTES = 1024;
+
+/** Undefined if the value is no object, or a broken one. */
+export function storedFormOf(value: Uint8Array): StoredForm | undefined {
+  const stored = readStoredValue(value);
+  if (stored.is === 'encrypted') return { encryption: encryptionOf(stored.how, value) };
+  if (stored.is === 'unreadable') {
+    const [apiVersion] = stored.what.split(' ');
+    return stored.kind && apiVersion ? { encryption: '', apiVersion } : undefined;
+  }
+  if (stored.is !== 'object') return undefined;
+  const { object } = stored;
+  const isDefinition = object.kind === 'CustomResourceDefinition';
+  return {
+    encryption: '',
+    encoding: stored.encoding,
+    apiVersion: String(object.apiVersion),
+    ...(isDefinition && { definition: versionsOf(object) }),
+  };
+}
+
+/** AES-GCM, which KMS uses too, authenticates the key of the store together with the value. */
+export const isBoundToKey = ({ encryption }: StoredForm): boolean =>
+  /^(?:aesgcm|kms):/.test(encryption);
+
+/** A KMS changes its key under the same name, so the id of that key counts too. */
+function encryptionOf(how: string, value: Uint8Array): string {
+  if (!how.startsWith(KMS_V2)) return how || 'an unknown provider';
+  try {
+    for (const { number, bytes } of readFields(value.subarray(`k8s:enc:${how}:`.length))) {
+      if (number === KEY_ID_FIELD && bytes !== undefined)
+        return `${how}:${toText(bytes.subarray(0, MAX_KEY_ID_BYTES))}`;
+    }
+  } catch (error) {
+    if (!(error instanceof MessageError)) throw error;
+  }
+  return how;
+}
+
+function versionsOf({ spec, status }: Fields): NonNullable<StoredForm['definition']> {
+  const fieldOf = (parent: Value | undefined, name: string): Value | undefined =>
+    parent !== undefined && isFields(parent) ? parent[name] : undefined;
+  const listOf = (value: Value | undefined): readonly Value[] =>
+    Array.isArray(value) ? value : [];
+  return {
+    versions: listOf(fieldOf(spec, 'versions')).map((one) => String(fieldOf(one, 'name'))),
+    storedVersions: listOf(fieldOf(status, 'storedVersions')).map(String),
+  };
+}
