@@ -3,6 +3,7 @@
  * events in a second cluster, and OpenShift's prefix. The tests share this control plane and run in order.
  */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { untilSaved } from '../backup/saved.js';
@@ -13,6 +14,7 @@ import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
+import type { Daemon } from './support/daemon.js';
 import { Store, succeeded } from './support/store.js';
 
 const PATIENCE_MS = 180_000;
@@ -21,12 +23,23 @@ const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 
 const cleanup = new CleanupList();
 const backupUrl = `file://${temporaryDirectory(cleanup)}`;
+const encryptionFile = join(temporaryDirectory(cleanup), 'encryption.json');
+let controllers: Daemon;
 let store: Store;
 let eventStore: Store;
 let server: ApiServer;
 let client: KubernetesClient;
 
+/** The API server encrypts Secrets with the first key, and can read only these. */
+function setEncryptionKeys(...names: string[]): void {
+  const keys = names.map((name) => ({ name, secret: btoa(name.padEnd(32)) }));
+  const resources = [{ resources: ['secrets'], providers: [{ aescbc: { keys } }] }];
+  const type = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration' };
+  writeFileSync(encryptionFile, JSON.stringify({ ...type, resources }));
+}
+
 async function startControlPlane(): Promise<void> {
+  setEncryptionKeys('key1');
   const authority = TestCa.create(cleanup);
   store = await Store.start(cleanup, authority, ['m1', 'm2', 'm3'], [`--backup-url=${backupUrl}`]);
   eventStore = await Store.start(cleanup, authority, ['events']);
@@ -35,6 +48,7 @@ async function startControlPlane(): Promise<void> {
     etcdServers: store.clientUrls,
     flags: [
       '--etcd-prefix=/kubernetes.io',
+      `--encryption-provider-config=${encryptionFile}`,
       `--etcd-cafile=${authority.caFile}`,
       ...[`--etcd-certfile=${certFile}`, `--etcd-keyfile=${keyFile}`],
       `--etcd-servers-overrides=/events#${eventStore.clientUrls.join(';')}`,
@@ -45,7 +59,7 @@ async function startControlPlane(): Promise<void> {
     ],
   });
   client = server.client;
-  await startControllerManager(cleanup, server);
+  controllers = await startControllerManager(cleanup, server);
 }
 
 const eventually = (what: string, condition: () => boolean | Promise<boolean>) =>
@@ -136,6 +150,79 @@ describe('a control plane', () => {
     const key = '/kubernetes.io/example.com/widgets/a';
     const stored = succeeded(await store.etcdctl(['get', key, '--print-value-only']));
     assert.equal(JSON.parse(stored).size, 2);
+  });
+
+  test('the line of history brings a namespace back, without what a rotated key has encrypted', async () => {
+    const restartApiServer = async (...keys: string[]) => {
+      setEncryptionKeys(...keys);
+      await server.kill();
+      await server.start();
+    };
+    const [club, bank] = [await newNamespace('club'), await newNamespace('bank')];
+    const apps = '/apis/apps/v1/namespaces/club';
+    const secret = { metadata: { name: 'db' }, data: { password: 'c2VjcmV0' } };
+    await client.create(`${club}/secrets`, secret);
+    await client.create(`${apps}/deployments`, deployment('door', 2));
+    const ownerReferences = [];
+    for (const name of ['a', 'b']) {
+      const { uid } = (await client.create(`${club}/configmaps`, { metadata: { name } })).metadata;
+      ownerReferences.push({ apiVersion: 'v1', kind: 'ConfigMap', name, uid });
+    }
+    await client.create(`${club}/configmaps`, { metadata: { name: 'shared', ownerReferences } });
+    await eventually('two pods', async () => (await namesAt(`${club}/pods`)).length === 2);
+    const uids = async () => {
+      const kinds = [`${apps}/deployments`, `${apps}/replicasets`, `${club}/pods`];
+      const lists = await Promise.all(kinds.map((path) => client.get<List>(path)));
+      return lists.flatMap(({ items }) => items.map(({ metadata }) => metadata.uid));
+    };
+    const before = await uids();
+    await client.create(`${bank}/configmaps`, { metadata: { name: 'a' } });
+    let balance = 0;
+    const write = () =>
+      client.call('PATCH', `${bank}/configmaps/a`, { data: { balance: `${++balance}` } });
+
+    await client.call('DELETE', club);
+    await eventually(
+      'its end',
+      async () => (await write()) && (await client.send('GET', club)).status === 404,
+    );
+    await controllers.kill();
+    await restartApiServer('key2');
+    await client.create(`${bank}/secrets`, secret);
+    const last = await write();
+    const history = succeeded(
+      await store.kvorum(['history', '--prefix', '/kubernetes.io/', '--limit=0']),
+    );
+    const rows = [...history.matchAll(/deleted: \S+\/club\b.*\n.* (undo .*)/g)];
+    assert.equal(rows.length, 1, history);
+    const undo = `${rows[0]?.[1]}`.split(' ');
+    const preview = succeeded(await store.kvorum(undo));
+    assert.match(preview, /1 key left out, encrypted with aescbc:v1:key1.*\n.*secrets\/club\/db\n/);
+    assert.match(preview, /restart kube-controller-manager.*restart every kube-apiserver/s);
+    controllers = await startControllerManager(cleanup, server);
+    const flags = /To do this, add: (.*)/.exec(preview)?.[1]?.split(' ') ?? [];
+    assert.match(succeeded(await store.kvorum([...undo, ...flags])), /Done: (\d+) of \1 keys/);
+
+    // The restarted garbage collector knows that the other owner exists.
+    await client.call('DELETE', `${club}/configmaps/a`);
+    await eventually('one owner less', async () => {
+      const shared = await client.get<{ metadata: { ownerReferences: unknown[] } }>(
+        `${club}/configmaps/shared`,
+      );
+      return shared.metadata.ownerReferences.length === 1;
+    });
+    await restartApiServer('key2');
+    assert.deepEqual(await namesAt('/api/v1/secrets'), ['db']);
+    assert.deepEqual(await uids(), before);
+    assert.deepEqual(await client.get(`${bank}/configmaps/a`), last);
+
+    await restartApiServer('key2', 'key1');
+    const [, allow = ''] = /left out, add (\S+)\./.exec(preview) ?? [];
+    assert.match(succeeded(await store.kvorum([...undo, ...flags, allow])), /Done: 1 of 1 key/);
+    assert.deepEqual((await client.get<typeof secret>(`${club}/secrets/db`)).data, secret.data);
+    // Controllers reconnect with growing pauses.
+    await controllers.kill();
+    controllers = await startControllerManager(cleanup, server);
   });
 
   test('one command brings a deleted namespace back from the backup, and it stays', async () => {

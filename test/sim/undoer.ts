@@ -5,7 +5,8 @@ import { applyPlan } from '../../src/cli/transfer/apply.js';
 import { Cluster, HistoryState, PresentState } from '../../src/cli/transfer/cluster.js';
 import { Plan } from '../../src/cli/transfer/plan.js';
 import { FileSpool } from '../../src/cli/transfer/spool.js';
-import { keysIn, rangeOfPrefix } from '../../src/cli/transfer/state.js';
+import { keysIn, newerKeys, rangeOfPrefix } from '../../src/cli/transfer/state.js';
+import { changedKeys } from '../../src/cli/transfer/undo-plan.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
@@ -24,6 +25,7 @@ export const isOfUndoer = (key: string): boolean => key.startsWith(PREFIX);
 
 interface Run {
   readonly past: number;
+  /** Later changes must stay. */
   readonly present: number;
   /** A revision after its last write, if it has succeeded. */
   end?: number;
@@ -132,16 +134,22 @@ export class Undoer {
   async #undo(): Promise<void> {
     const cluster = this.#cluster;
     const range = rangeOfPrefix(Buffer.from(PREFIX));
-    const { revision: present } = await cluster.head(range.key);
-    const run: Run = {
-      present,
-      past: Math.max(FIRST_REVISION, present - this.#dice.below(LONGEST_PAST)),
-    };
+    const { revision: newest } = await cluster.head(range.key);
+    const past = Math.max(FIRST_REVISION, newest - this.#dice.below(LONGEST_PAST));
+    // Every second run has `--until`, as the lines of `history` do.
+    const until = this.#runs.length % 2 === 1 ? Math.ceil((past + newest) / 2) : undefined;
+    const run: Run = { past, present: until ?? newest };
     this.#runs.push(run);
     // So small a plan never reaches the disk.
-    const options = { since: present, endedLeases: 'skip' } as const;
-    const plan = new Plan(new PresentState(cluster, present), options, new FileSpool(''));
-    await plan.addWanted(keysIn(new HistoryState(cluster, run.past), [range]), () => {});
+    const options = { since: run.present, endedLeases: 'skip' } as const;
+    const plan = new Plan(new PresentState(cluster, newest), options, new FileSpool(''));
+    const start = new HistoryState(cluster, past);
+    if (until === undefined) await plan.addWanted(keysIn(start, [range]), () => {});
+    else {
+      const end = new HistoryState(cluster, until);
+      await plan.addWanted(changedKeys({ rangesIn: async () => [range] }, start, end), () => {});
+      await plan.addUnwanted(newerKeys(start, end, [range], true));
+    }
     await this.#pause();
     await applyPlan(plan, () => {});
     run.end = (await cluster.head(range.key)).revision;

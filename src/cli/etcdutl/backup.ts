@@ -19,7 +19,6 @@ import {
   writeLineage,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
-import { parseAge, parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, rehearseRestore, restoreBackup } from '../../recovery/backup/index.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
@@ -31,12 +30,7 @@ import { draw } from '../etcdctl/output/table.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import {
-  booleanOption,
-  type OptionSpec,
-  type OptionValues,
-  textOption,
-} from '../framework/options.js';
+import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
 import {
   BUMP_OPTION,
   CLUSTER_OPTION,
@@ -53,6 +47,7 @@ import {
 } from './backup-parts.js';
 import { follow, promote } from './backup-standby.js';
 import type { UtlContext } from './context.js';
+import { atOption, momentWarning, TIME_EXAMPLES, wantedMoment } from './moment.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { forOwnersOf } from './owner.js';
 
@@ -225,22 +220,6 @@ const verify: Command<UtlContext> = {
   }),
 };
 
-export const TIME_EXAMPLES = '2026-12-17T09:30:00Z or "10m ago"';
-
-/** @throws UsageError if the time or revision is invalid */
-export function wantedMoment(options: OptionValues, revisionFlag: string): Moment {
-  const at = options.text('at');
-  const ageMs = parseAge(at);
-  const unixMs = ageMs === undefined ? parseTime(at) : Math.max(0, systemClock.unixMs() - ageMs);
-  const revision = options.isGiven(revisionFlag) ? options.integer(revisionFlag) : undefined;
-  // An empty `--at` may come from a script's unset variable. Refuse it, because the newest state is
-  // the one with the damage.
-  const isMeant = at !== '' || (options.isGiven('at') && revision === undefined);
-  if (isMeant && unixMs === undefined)
-    throw new UsageError(`--at takes ${wantedTime(at, TIME_EXAMPLES)}`);
-  return at === '' ? { revision } : { unixMs, expectedRevision: revision };
-}
-
 /** What to know about a state that is older than requested. */
 export function lateNote({ unixMs, nextUnixMs }: Pick<Restored, 'unixMs' | 'nextUnixMs'>): string {
   return nextUnixMs === undefined
@@ -259,7 +238,7 @@ function sameState({ revision: wanted }: Moment, restored: Restored): string {
 
 const RESTORE_OPTIONS: readonly OptionSpec[] = [
   KEY_OPTION,
-  textOption('at', '', `a time like ${TIME_EXAMPLES}; by default the newest state`),
+  atOption(`a time like ${TIME_EXAMPLES}; by default the newest state`),
   {
     name: 'revision',
     kind: 'unsigned',
@@ -282,6 +261,7 @@ const restore: Command<UtlContext> = {
     const dataDir = options.text('data-dir') || `${name}.etcd`;
     const timeline = options.text('history');
     const moment = wantedMoment(options, 'revision');
+    terminal.writeError(momentWarning(options, moment));
     const members = await initialMembers(invocation, logger);
     const initialClusterToken = options.text('initial-cluster-token');
     const bootstrap = { name, ...members, initialClusterToken };

@@ -3,6 +3,7 @@ import { asError, GrpcCode } from '../../base/errors.js';
 import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
 import { type Cluster, isRefusal } from './cluster.js';
+import { objectOf, readable } from './objects.js';
 import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
 import { inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
@@ -59,7 +60,7 @@ export async function applyPlan(
   return keys;
 }
 
-/** The objects of Kubernetes that were to be created, but are not there. Those with a lease may end. */
+/** The objects of Kubernetes that were to be created, but are gone or made anew. Those with a lease may end. */
 export async function missingObjects(plan: Plan): Promise<Tally> {
   const missing = new Tally();
   for await (const batch of inBatches(plan.changes())) {
@@ -67,12 +68,11 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
       ({ action, place, lease }) => action === 'create' && lease === 0n && place.id !== undefined,
     );
     await Promise.all(
-      objects.map(async ({ key }) => {
-        const { count } = await plan.present.cluster.call(KV.methods.range, {
-          key,
-          countOnly: true,
-        });
-        if (count === 0) missing.add(key);
+      objects.map(async ({ key, place }) => {
+        const [now] = (await plan.present.cluster.call(KV.methods.range, { key })).kvs;
+        // A controller may have made another object of that name.
+        const id = readable(objectOf(now))?.id;
+        if (now === undefined || (place.id && id && id !== place.id)) missing.add(key);
       }),
     );
   }

@@ -1,9 +1,11 @@
 import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, type EtcdErrorName, GrpcCode } from '../../base/errors.js';
 import { KV, type RangeRequest, type RangeResponse } from '../../proto/generated/etcdserverpb.js';
+import { Inspect } from '../../proto/generated/kvorumpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CallError, type Connection, type Method } from '../etcdctl/connection.js';
+import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { keyAfter, type State } from './state.js';
 
@@ -69,14 +71,21 @@ export class Cluster {
 export class HistoryState implements State {
   readonly cluster: Cluster;
   readonly revision: number;
+  readonly #serializable: boolean;
 
-  constructor(cluster: Cluster, revision: number) {
+  constructor(cluster: Cluster, revision: number, serializable = false) {
+    this.#serializable = serializable;
     this.cluster = cluster;
     this.revision = revision;
   }
 
   range(request: Init<RangeRequest>): Promise<RangeResponse> {
-    return this.cluster.call(KV.methods.range, { ...request, revision: this.revision });
+    const { revision } = this;
+    return this.cluster.call(KV.methods.range, {
+      ...request,
+      revision,
+      serializable: this.#serializable,
+    });
   }
 
   async probe(range: KeyRange): ReturnType<State['probe']> {
@@ -123,6 +132,7 @@ export class HistoryState implements State {
  */
 export class PresentState extends HistoryState {
   #isCompacted = false;
+  #hasHistory = true;
 
   override async range(request: Init<RangeRequest>): Promise<RangeResponse> {
     try {
@@ -132,5 +142,32 @@ export class PresentState extends HistoryState {
       this.#isCompacted = true;
     }
     return this.cluster.call(KV.methods.range, request);
+  }
+
+  /**
+   * For a key that does not exist. A compaction removes the evidence, and etcd shows only whether the key
+   * existed at that revision.
+   */
+  async wasDeletedAfter(key: Buffer, revision: number): Promise<boolean> {
+    if (revision >= this.revision) return false;
+    try {
+      if (this.#hasHistory) {
+        // The member that answers may be another one, so the read must be linearizable.
+        const request = { key, limit: 1, keysOnly: true };
+        const { versions } = await this.cluster.call(Inspect.methods.history, request);
+        return (versions[0]?.revision ?? 0) > revision;
+      }
+      const { count } = await this.cluster.call(KV.methods.range, {
+        key,
+        revision,
+        countOnly: true,
+      });
+      return count === 1;
+    } catch (error) {
+      if (isRefusal(error, 'Compacted')) return false;
+      if (!isUnknownMethod(error)) throw error;
+      this.#hasHistory = false;
+      return this.wasDeletedAfter(key, revision);
+    }
   }
 }

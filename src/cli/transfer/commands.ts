@@ -1,38 +1,56 @@
 /** `export` reads a state, `import` writes keys through a plan, and `undo` does both. */
 import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { isatty } from 'node:tty';
 import { isUrl, sourceFileAt, unpacked } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
+import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { Command } from '../etcdctl/command.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
 import type { Session } from '../etcdctl/session.js';
 import { UsageError } from '../framework/arguments.js';
-import { booleanOption } from '../framework/options.js';
+import { booleanOption, integerOption } from '../framework/options.js';
+import type { Terminal } from '../framework/terminal.js';
 import { Cluster } from './cluster.js';
-import { EntryReader, firstLine, lastLine, lineOf } from './file-format.js';
+import { EntryReader, firstLine, isAsciiText, lastLine, lineOf } from './file-format.js';
 import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
-import { SELECTION_OPTIONS, Selection } from './selection.js';
+import { RENAME_OPTIONS, Renaming } from './renaming.js';
+import { SELECTION_OPTIONS } from './selection.js';
 import { SOURCE_OPTIONS, Source, TEMP_OPTION } from './source.js';
-import { countIn, type Entry, inBatches, keysIn, newerKeys, type State } from './state.js';
-import { keysText, shortKey } from './tally.js';
+import { countIn, inBatches, keysIn, newerKeys, type State, type Wanted } from './state.js';
+import { keysText } from './tally.js';
+import { addNewerKeys, changedKeys, ofOwnPast } from './undo-plan.js';
 
 const connect = async (session: Session): Promise<Cluster> =>
   new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
+
+/**
+ * Under `kubectl exec -it` or `ssh -t`, both outputs are one terminal, and all of it lands in the user's file.
+ * So there an export says nothing, and keeps its warnings for its last line.
+ */
+function withOnlyData(terminal: Terminal, warnings: string[]): Terminal {
+  if (!terminal.showsProgress || !isatty(1)) return terminal;
+  const writeError = (text: string): void => {
+    if (/^(?:warning|note):/.test(text)) warnings.push(text);
+  };
+  return { ...terminal, showsProgress: false, writeError };
+}
 
 export const exportKeys: Command = {
   usage: 'export (<key> | --prefix {prefix})',
   summary: 'Writes the keys of one revision as JSON Lines',
   options: [...SELECTION_OPTIONS, ...SOURCE_OPTIONS],
   async run(session, invocation) {
-    const { terminal } = session;
-    const selection = new Selection(invocation);
-    const source = new Source(invocation.options, terminal, selection);
+    const warnings: string[] = [];
+    const terminal = withOnlyData(session.terminal, warnings);
+    const source = new Source(invocation, terminal);
+    const { selection } = source;
     const write = async (state: State): Promise<void> => {
       await selection.checkNamespace(state, terminal);
       const ranges = await selection.rangesIn(state);
       terminal.writeError(await selection.neighbourWarning(state));
-      let count = 0;
+      let [count, isAscii] = [0, true];
       await withProgress(
         terminal,
         'Exporting',
@@ -40,11 +58,13 @@ export const exportKeys: Command = {
         async (onProgress) => {
           terminal.write(firstLine(state.revision));
           for await (const batch of inBatches(keysIn(state, ranges))) {
-            terminal.write(batch.map(lineOf).join(''));
+            const lines = batch.map(lineOf).join('');
+            terminal.write(lines);
+            isAscii &&= isAsciiText(lines);
             count += batch.length;
             onProgress(count);
           }
-          terminal.write(lastLine(count));
+          terminal.write(lastLine(count, { isAscii, warning: warnings.join('').trimEnd() }));
         },
       );
       if (count === 0) terminal.writeError(selection.nothingText(state.revision));
@@ -52,7 +72,9 @@ export const exportKeys: Command = {
     };
     if (!source.isHistory) return source.withSaved('', write);
     const cluster = await connect(session);
-    await source.withHistory(cluster, (await cluster.head(selection.firstKey)).revision, write);
+    const { revision: newest } = await cluster.head(selection.firstKey);
+    await source.useClockOf(cluster);
+    await source.withHistory(cluster, newest, write);
   },
 };
 
@@ -62,6 +84,7 @@ export const importKeys: Command = {
   options: [
     booleanOption('yes', 'also if that replaces values', 'y'),
     booleanOption('allow-empty-values', 'accept a file in which no key has a value'),
+    ...RENAME_OPTIONS,
     ...PLAN_OPTIONS,
     TEMP_OPTION,
   ],
@@ -72,16 +95,18 @@ export const importKeys: Command = {
       throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
     }
     const run = new PlanRun(options, terminal);
+    const renaming = new Renaming(options);
     const cluster = await connect(session);
     const reader = new EntryReader(options.boolean('allow-empty-values'));
-    const rest = reader.read(unpacked(path === '-' ? terminal.stdin : chunksOf(path)));
+    const chunks = unpacked(path === '-' ? terminal.stdin : chunksOf(path));
+    const rest = renaming.apply(reader.read(chunks));
     const unchanged = (error: unknown): never => {
       throw new Error(`nothing was imported: ${asError(error).message}`);
     };
     // The first key is one for which this user may ask the cluster for its revision.
     const first = await rest.next().catch(unchanged);
     if (first.done) return terminal.write('The file has no keys.\n');
-    async function* entries(): AsyncGenerator<Entry> {
+    async function* entries(): AsyncGenerator<Wanted> {
       yield first.value;
       yield* rest;
     }
@@ -90,7 +115,8 @@ export const importKeys: Command = {
       await withProgress(terminal, 'Checking', 0, (onProgress) =>
         plan.addWanted(entries(), onProgress),
       ).catch(unchanged);
-      for (const note of reader.notes) terminal.writeError(`note: ${note}\n`);
+      for (const note of [...reader.notes, ...renaming.notes])
+        terminal.writeError(`note: ${note}\n`);
       const mustAsk = plan.keys.replace.count > 0 && !options.boolean('yes');
       await run.show(plan, mustAsk || options.boolean('dry-run'));
       if (plan.writes === 0 || options.boolean('dry-run')) return;
@@ -119,19 +145,20 @@ export const undo: Command = {
     ...SOURCE_OPTIONS,
     booleanOption('yes', 'make the changes; without it they are only shown', 'y'),
     booleanOption('delete-newer', 'also delete the keys that did not exist then'),
+    integerOption(
+      'until',
+      'undo only what happened after --rev up to this revision, creations too, and keep later writes',
+    ),
     ...PLAN_OPTIONS,
   ],
   async run(session, invocation) {
     const { terminal } = session;
     const { options } = invocation;
-    const selection = new Selection(invocation);
-    const source = new Source(options, terminal, selection);
-    const run = new PlanRun(options, terminal, source.sameMomentFlag);
-    if (source.sameMomentFlag !== '' && options.isGiven('unchanged-since')) {
-      throw new UsageError(
-        'a time with "ago" has moved on since the first run: add the --at that it has printed',
-      );
-    }
+    const until = options.isGiven('until') ? options.integer('until') : undefined;
+    const isRepeated = options.isGiven('unchanged-since');
+    const source = new Source(invocation, terminal, { until, isRepeated });
+    const { selection } = source;
+    const run = new PlanRun(options, terminal, { source, until });
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(
         '--rev or --at is required; "kvorum history KEY" and "kvorum history --prefix P" show both',
@@ -139,30 +166,27 @@ export const undo: Command = {
     }
     const cluster = await connect(session);
     const { id, revision: newest } = await cluster.head(selection.firstKey);
+    await source.useClockOf(cluster);
+    // A snapshot file does not say whose it is.
+    const isOwnPast =
+      source.isHistory || ((await source.snapshot()) === undefined && !options.isGiven('cluster'));
     await run.withPlan(cluster, newest, async (plan) => {
-      const compare = async (past: State): Promise<void> => {
+      const compare = async (past: State, end: State | undefined): Promise<void> => {
         await selection.checkNamespace(past, terminal);
+        const addWanted = (keys: AsyncIterable<KeyValue>, total: number): Promise<void> =>
+          withProgress(terminal, 'Comparing', total, (onProgress) =>
+            plan.addWanted(isOwnPast ? ofOwnPast(keys) : keys, onProgress),
+          );
+        if (end !== undefined) {
+          await addWanted(changedKeys(selection, past, end), 0);
+          return plan.addUnwanted(newerKeys(past, end, await selection.rangesIn(end), true));
+        }
         const ranges = await selection.rangesIn(past);
         const total = await countIn(past, ranges);
         if (total === 0) terminal.write(selection.nothingText(past.revision));
         terminal.write(await selection.neighbourWarning(past, plan.present));
-        await withProgress(terminal, 'Comparing', total, (onProgress) =>
-          plan.addWanted(keysIn(past, ranges), onProgress),
-        );
-        const deletes = options.boolean('delete-newer');
-        let doubt: string | undefined;
-        for await (const current of newerKeys(
-          past,
-          plan.present,
-          await selection.rangesIn(plan.present),
-          !deletes,
-        )) {
-          if (current.createRevision <= past.revision) {
-            doubt ??= `the source is not this cluster's past: it lacks ${shortKey(current.key)}, which existed at its revision`;
-            if (deletes) throw new Error(`${doubt}. So --delete-newer cannot tell what is newer`);
-          }
-          await plan.addNewer(current, deletes);
-        }
+        await addWanted(keysIn(past, ranges), total);
+        const doubt = await addNewerKeys(plan, selection, past, options.boolean('delete-newer'));
         if (doubt !== undefined) terminal.write(`note: ${doubt}\n`);
       };
       await (source.isHistory

@@ -9,10 +9,26 @@ import { EMPTY, type Entry } from './state.js';
 const FORMAT = 1;
 const PLAIN_ASCII = /^[ -~\t\r\n]*$/;
 
-export const firstLine = (revision: number): string =>
-  `${JSON.stringify({ kvorum_export: FORMAT, revision })}\n`;
+/**
+ * PowerShell converts what a program writes to its code page, which changes all but ASCII. A code page of two
+ * bytes may swallow the character after the sign, so that must not be the quote.
+ */
+const SIGN = '✓';
 
-export const lastLine = (count: number): string => `${JSON.stringify({ exported_keys: count })}\n`;
+export const firstLine = (revision: number): string =>
+  `${JSON.stringify({ kvorum_export: FORMAT, revision, encoding: `${SIGN} UTF-8` })}\n`;
+
+/** `isAscii`: no code page can have harmed the keys. */
+export function lastLine(count: number, { isAscii = true, warning = '' } = {}): string {
+  const fields = {
+    exported_keys: count,
+    ascii: isAscii && undefined,
+    warning: warning || undefined,
+  };
+  return `${JSON.stringify(fields)}\n`;
+}
+
+export const isAsciiText = (text: string): boolean => !/[\u0080-\uffff]/.test(text);
 
 export function lineOf({ key, value, lease }: Entry): string {
   // As a string, because jq and JavaScript round such numbers.
@@ -23,16 +39,9 @@ export function lineOf({ key, value, lease }: Entry): string {
 function fieldOf(name: string, bytes: Buffer): string {
   const text = isUtf8(bytes) ? bytes.toString() : '\0';
   return PLAIN_ASCII.test(text) || !INVISIBLE.test(text.replace(/[\t\r\n]/g, ''))
-    ? `"${name}_text":${asciiJson(text)}`
+    ? `"${name}_text":${JSON.stringify(text)}`
     : `"${name}_base64":"${bytes.toString('base64')}"`;
 }
-
-/** PowerShell converts what a program writes to its code page, and back. Only ASCII survives that. */
-const asciiJson = (text: string): string =>
-  JSON.stringify(text).replace(
-    /[^ -~]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -55,6 +64,7 @@ export class EntryReader {
   #part = { keys: 0, values: 0 };
   /** The count at the first line of an export whose last line has not come yet. */
   #exportStart: number | undefined;
+  #isSignChanged = false;
 
   constructor(allowsEmptyValues: boolean) {
     this.#allowsEmptyValues = allowsEmptyValues;
@@ -88,7 +98,11 @@ export class EntryReader {
       }
       if (this.#exportStart !== undefined) throw new Error(CUT_OFF);
       this.#exportStart = this.#count;
+      this.#isSignChanged = !String(fields.encoding ?? SIGN).includes(SIGN);
+    } else if ('level' in fields && 'msg' in fields) {
+      this.notes.add('the file has log lines, as when it was saved through a terminal');
     } else if ('exported_keys' in fields) {
+      if (this.#isSignChanged && fields.ascii === false) throw new Error(OTHER_CODE_PAGE);
       if (this.#count - (this.#exportStart ?? 0) !== Number(fields.exported_keys)) {
         this.notes.add('lines were added or removed since the export');
       }
@@ -136,6 +150,7 @@ export class EntryReader {
 
 const NO_VALUES =
   'no key has a value, as after --keys-only. If the values are meant to be empty, add --allow-empty-values';
+const OTHER_CODE_PAGE = `the file was converted to another code page, which has changed its text: the first line lacks its ${SIGN}. Export again; in PowerShell, first run: [Console]::OutputEncoding = [Text.UTF8Encoding]::new()`;
 const CUT_OFF = 'the export is cut off here: its last line, with "exported_keys", is missing';
 
 function refuseOthers(fields: Fields, known: readonly string[]): void {

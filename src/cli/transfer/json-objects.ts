@@ -1,9 +1,12 @@
 /** Cuts JSON of any length into its objects, for `JSON.parse`: `etcdctl get -w json` writes a whole store in one line. */
+import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
 
 /** Far above the largest request of a server, in base64. */
 const MAX_OBJECT_LENGTH = 128 * 1024 * 1024;
 const MAX_DEPTH = 8;
+/** More than the first line of an export. */
+const HEAD_BYTES = 128;
 /** etcd's etcdctl, and kvorum 0.2, ask for the password on standard output. */
 const PROMPT = /^Password: /;
 
@@ -40,7 +43,7 @@ export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerato
     }
   };
   let isAtStart = true;
-  for await (const chunk of chunks) {
+  for await (const chunk of withReadableHead(chunks)) {
     if (chunk.length === 0) continue;
     const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[chunk[0] as 254 | 255] ?? 'utf-8';
     decoder ??= new TextDecoder(encoding, { fatal: true });
@@ -50,6 +53,30 @@ export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerato
   }
   splitter.end();
   decode();
+}
+
+/**
+ * Joins the first chunks, and makes an export's first line readable in any code page. Its sign is no ASCII,
+ * though all other lines may be.
+ */
+async function* withReadableHead(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let head: Buffer | undefined = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    if (head === undefined) yield chunk;
+    else head = Buffer.concat([head, chunk]);
+    if (head === undefined || head.length < HEAD_BYTES) continue;
+    yield readableHead(head);
+    head = undefined;
+  }
+  if (head !== undefined) yield readableHead(head);
+}
+
+function readableHead(head: Buffer): Buffer {
+  const [line] =
+    /^\{"kvorum_export".*\n/.exec(head.toString('latin1', 0, HEAD_BYTES).replace('\r', ' ')) ?? [];
+  if (line === undefined || isUtf8(head.subarray(0, line.length))) return head;
+  const ascii = Buffer.from(line.replace(/[\x80-\xff]/g, '?'));
+  return Buffer.concat([ascii, head.subarray(line.length)]);
 }
 
 const IN_STRING = /["\\\n]/g;

@@ -5,17 +5,15 @@ import type { Entry } from './state.js';
 /** `opaque`: an object that cannot be read. Undefined: no object. */
 export type StoredObject = Lifecycle | 'opaque' | undefined;
 
-/** How protobuf and encrypted values begin. */
-const PREFIX = 'k8s';
+/** How protobuf and encrypted values begin, and how CBOR does. */
+const PREFIXES = ['k8s', '\xd9\xd9\xf7'];
 
-export function objectOf(entry: Entry | undefined): StoredObject {
-  if (entry === undefined) return undefined;
-  const { value } = entry;
-  // Other values are not worth parsing.
-  const mayBeObject =
-    value.toString('latin1', 0, PREFIX.length) === PREFIX || value.includes('"apiVersion"');
-  return mayBeObject ? lifecycleOf(value) : undefined;
-}
+/** Other values are not worth parsing. */
+export const mayBeObject = (value: Buffer): boolean =>
+  PREFIXES.includes(value.toString('latin1', 0, 3)) || value.includes('"apiVersion"');
+
+export const objectOf = (entry: Entry | undefined): StoredObject =>
+  entry !== undefined && mayBeObject(entry.value) ? lifecycleOf(entry.value) : undefined;
 
 export const readable = (object: StoredObject): Lifecycle | undefined =>
   object === 'opaque' ? undefined : object;

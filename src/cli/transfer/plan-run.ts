@@ -18,7 +18,7 @@ import type { Terminal } from '../framework/terminal.js';
 import { applyPlan, missingObjects } from './apply.js';
 import { type Cluster, PresentState } from './cluster.js';
 import { type EndedLeases, Plan } from './plan.js';
-import { tempDirectoryOf } from './source.js';
+import { type Source, tempDirectoryOf } from './source.js';
 import { FileSpool } from './spool.js';
 import { keysText, Tally, type Values } from './tally.js';
 
@@ -34,7 +34,19 @@ export const PLAN_OPTIONS = [
     'skip',
     'for keys whose lease has ended: skip, permanent, or a time like 10m to grant it again',
   ),
+  booleanOption(
+    'allow-other-encodings',
+    'also write objects of Kubernetes that the API server may be unable to decode',
+  ),
 ];
+
+/** What differs between `undo` and `import`. */
+interface Origin {
+  /** See {@link Source.sameMomentFlag}. */
+  readonly source?: Pick<Source, 'sameMomentFlag'>;
+  /** The default of `--unchanged-since`. */
+  readonly until?: number | undefined;
+}
 
 /** Kubernetes' controllers usually answer a write within this time. */
 const CONTROLLERS_MS = 3000;
@@ -71,11 +83,11 @@ export class PlanRun {
   readonly #options: OptionValues;
   readonly #terminal: Terminal;
   readonly #endedLeases: EndedLeases;
-  readonly #sameMomentFlag: string;
+  readonly #origin: Origin;
 
   /** @throws UsageError */
-  constructor(options: OptionValues, terminal: Terminal, sameMomentFlag = '') {
-    this.#sameMomentFlag = sameMomentFlag;
+  constructor(options: OptionValues, terminal: Terminal, origin: Origin = {}) {
+    this.#origin = origin;
     this.#options = options;
     this.#terminal = terminal;
     this.#endedLeases = parseEndedLeases(options.text('ended-leases'));
@@ -84,16 +96,21 @@ export class PlanRun {
     }
   }
 
+  get #sameMomentFlag(): string {
+    return this.#origin.source?.sameMomentFlag ?? '';
+  }
+
   /** Gives `work` an empty plan for a cluster whose newest revision is `newest`. */
   async withPlan(
     cluster: Cluster,
     newest: number,
     work: (plan: Plan) => Promise<void>,
   ): Promise<void> {
-    const since = this.#options.integer('unchanged-since') || newest;
+    const since = this.#options.integer('unchanged-since') || (this.#origin.until ?? newest);
     if (since > newest) throw new Error(`the cluster is only at revision ${newest}`);
     const spool = new FileSpool(tempDirectoryOf(this.#options));
-    const options = { since, endedLeases: this.#endedLeases };
+    const allowsOtherEncodings = this.#options.boolean('allow-other-encodings');
+    const options = { since, endedLeases: this.#endedLeases, allowsOtherEncodings };
     await work(new Plan(new PresentState(cluster, newest), options, spool)).finally(() =>
       spool.close(),
     );
@@ -125,6 +142,7 @@ export class PlanRun {
       keys.newer.describe('created later, and kept (see --delete-newer)'),
       line(keys.same.count, 'already right'),
       plan.sideEffects.describe(),
+      plan.encodings.describe(),
       plan.writes === 0 ? 'Nothing to change.\n' : '',
     ];
     this.#terminal.write(parts.join(''));
@@ -149,12 +167,15 @@ export class PlanRun {
       plan.order.hasObjects && keys.tooLarge.count === 0
         ? await this.#lookAgain(plan)
         : new Tally();
+    const { revision } = missing.first
+      ? await plan.present.cluster.head(missing.first)
+      : plan.present;
     const parts = [
       keys.changed.describe('changed meanwhile, and left alone'),
       keys.ended.describe('left out, because the lease has ended meanwhile'),
       keys.tooLarge.describe('too large for a transaction'),
       missing.describe(
-        'deleted again, perhaps for lack of an owner. Try once more, without --unchanged-since',
+        `deleted again, perhaps for lack of an owner. Restart kube-controller-manager, and preview once more with ${this.#sameMomentFlag}--unchanged-since=${revision}`,
       ),
       `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes)}.\n`,
     ];

@@ -2,16 +2,26 @@ import { bytesOfText } from '../../base/byte-text.js';
 import { crc32c } from '../../base/crc32c.js';
 import { Lease } from '../../proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
-import { PresentState } from './cluster.js';
+import type { PresentState } from './cluster.js';
+import { Encodings } from './encodings.js';
 import { objectOf } from './objects.js';
 import { SideEffects } from './side-effects.js';
 import type { Spool } from './spool.js';
-import { EMPTY, type Entry, inBatches } from './state.js';
+import { EMPTY, type Entry, inBatches, type Wanted } from './state.js';
 import { shortKey, Tally } from './tally.js';
 import { canWait, NO_OBJECT, type Place, WriteOrder } from './write-order.js';
 
-/** The first three write. */
-const ACTIONS = ['create', 'replace', 'delete', 'same', 'changed', 'ended', 'newer'] as const;
+/** The first three write. `unsafe`: the API server may be unable to decode it. */
+const ACTIONS = [
+  'create',
+  'replace',
+  'delete',
+  'same',
+  'changed',
+  'ended',
+  'newer',
+  'unsafe',
+] as const;
 export type Action = (typeof ACTIONS)[number];
 const isWrite = (action: Action): boolean => ACTIONS.indexOf(action) < 3;
 
@@ -42,6 +52,8 @@ export interface PlanOptions {
   /** Keys that have changed after this revision are left alone. At most that of the present. */
   readonly since: number;
   readonly endedLeases: EndedLeases;
+  /** Also write objects that the API server may be unable to decode. */
+  readonly allowsOtherEncodings?: boolean;
 }
 
 /** Keys that are not in order are searched for duplicates in rounds, each with about this much memory. */
@@ -60,6 +72,7 @@ export class Plan {
   readonly options: PlanOptions;
   readonly order = new WriteOrder();
   readonly sideEffects = new SideEffects();
+  readonly encodings: Encodings;
   readonly keys = Object.fromEntries(ACTIONS.map((action) => [action, new Tally()])) as Record<
     Action,
     Tally
@@ -67,15 +80,12 @@ export class Plan {
   /** Keys to write that had a lease. */
   readonly leased = { alive: 0, ended: 0 };
   readonly #spool: Spool;
-  /** Shows which keys were deleted after {@link PlanOptions.since}. */
-  readonly #earlier: PresentState | undefined;
 
   constructor(present: PresentState, options: PlanOptions, spool: Spool) {
     this.present = present;
     this.options = options;
     this.#spool = spool;
-    if (options.since < present.revision)
-      this.#earlier = new PresentState(present.cluster, options.since);
+    this.encodings = new Encodings(present, options.allowsOtherEncodings === true);
   }
 
   get writes(): number {
@@ -84,7 +94,7 @@ export class Plan {
 
   /** @throws Error if a key comes twice */
   async addWanted(
-    entries: AsyncIterable<Entry>,
+    entries: AsyncIterable<Wanted>,
     onProgress: (done: number) => void,
   ): Promise<void> {
     let [done, keyBytes, isAscending, previous] = [0, 0, true, EMPTY];
@@ -95,7 +105,7 @@ export class Plan {
       ]);
       for (const [at, entry] of batch.entries()) {
         const found = answers[at] as Found;
-        await this.#add(this.#decide(entry, found, ended.has(entry.lease)), found.current);
+        await this.#add(await this.#decide(entry, found, ended.has(entry.lease)), found.current);
         isAscending &&= previous.compare(entry.key) < 0;
         previous = entry.key;
         keyBytes += entry.key.length + SET_ENTRY_BYTES;
@@ -111,6 +121,18 @@ export class Plan {
     const deletion = current.modRevision > this.options.since ? 'changed' : 'delete';
     const found = { ...current, value: EMPTY, guard: current.modRevision };
     return this.#add({ ...found, action: deletes ? deletion : 'newer' }, current);
+  }
+
+  /** Adds keys that must not exist, whether or not they still do. */
+  async addUnwanted(entries: AsyncIterable<Entry>): Promise<void> {
+    for await (const batch of inBatches(entries)) {
+      const answers = await Promise.all(batch.map(({ key }) => this.present.range({ key })));
+      for (const [at, { key }] of batch.entries()) {
+        const current = answers[at]?.kvs[0];
+        const absent = { key, value: EMPTY, lease: 0n, guard: 0, action: 'same' } as const;
+        await (current === undefined ? this.#add(absent, undefined) : this.addNewer(current, true));
+      }
+    }
   }
 
   /** Every key that was added. */
@@ -136,19 +158,23 @@ export class Plan {
 
   async #find(key: Buffer): Promise<Found> {
     const [current] = (await this.present.range({ key })).kvs;
-    if (current !== undefined)
-      return { current, hasChanged: current.modRevision > this.options.since };
-    const before = await this.#earlier?.range({ key, countOnly: true });
-    return { current, hasChanged: before?.count === 1 };
+    const { since } = this.options;
+    if (current !== undefined) return { current, hasChanged: current.modRevision > since };
+    return { current, hasChanged: await this.present.wasDeletedAfter(key, since) };
   }
 
-  #decide(entry: Entry, { current, hasChanged }: Found, hasEnded: boolean): Decision {
+  async #decide(
+    entry: Wanted,
+    { current, hasChanged }: Found,
+    hasEnded: boolean,
+  ): Promise<Decision> {
     const { endedLeases } = this.options;
     const lease = hasEnded && endedLeases === 'permanent' ? 0n : entry.lease;
     const wanted = { key: entry.key, value: entry.value, lease, guard: current?.modRevision ?? 0 };
     if (hasEnded && endedLeases === 'skip') return { ...wanted, action: 'ended' };
     if (isSame(current, wanted)) return { ...wanted, action: 'same' };
     if (hasChanged) return { ...wanted, action: 'changed' };
+    if (!(await this.encodings.admits(entry, current))) return { ...wanted, action: 'unsafe' };
     if (entry.lease !== 0n) this.leased[hasEnded ? 'ended' : 'alive']++;
     return { ...wanted, action: current === undefined ? 'create' : 'replace' };
   }

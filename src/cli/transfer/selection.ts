@@ -1,5 +1,6 @@
 import { bytesOfText } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
+import { DEFAULT_REGISTRY, isNamespaceName, resourceOf } from '../../kubernetes/index.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
@@ -9,12 +10,17 @@ import { objectOf, readable } from './objects.js';
 import { countIn, keyAfter, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
 import { keysText, shortKey } from './tally.js';
 
-const DEFAULT_REGISTRY: Buffer = Buffer.from('/registry/');
 /** Far more than the kinds of a cluster. */
 const MAX_RESOURCES = 20_000;
 
+/** `--prefix` without a value, as `get` has it. No argument can hold this. */
+const NO_VALUE = '\0';
+
 export const SELECTION_OPTIONS = [
-  textOption('prefix', '', 'the keys that begin with this; --prefix="" means all'),
+  {
+    ...textOption('prefix', '', 'the keys that begin with this; --prefix="" means all'),
+    missingText: NO_VALUE,
+  },
   textOption(
     'kubernetes-namespace',
     '',
@@ -33,13 +39,14 @@ export class Selection {
 
   /** @throws UsageError */
   constructor({ options, arguments: given }: Invocation) {
-    const prefix = options.text('prefix');
-    const [key] = given;
+    const words = [...given];
+    const prefix = options.text('prefix') === NO_VALUE ? words.shift() : options.text('prefix');
+    const [key] = words;
     this.isOneKey = key !== undefined;
     this.namespace = options.text('kubernetes-namespace');
     const hasFlag = options.isGiven('prefix') || options.isGiven('kubernetes-namespace');
-    // For etcdctl, `--prefix` takes no value.
-    if (given.length > 1 || (this.isOneKey && hasFlag) || /^--[a-z]/.test(prefix)) {
+    // A flag in the place of the value is a mistyped one.
+    if (prefix === undefined || words.length > (hasFlag ? 0 : 1) || /^--[a-z]/.test(prefix)) {
       throw new UsageError(
         'name one key, or several with a flag and its value, as in --prefix=/shop/',
       );
@@ -50,9 +57,8 @@ export class Selection {
     } else if (!options.isGiven('kubernetes-namespace')) {
       if (!hasFlag) throw new UsageError('a key, --prefix or --kubernetes-namespace is required');
       this.prefix = bytesOfText(prefix);
-    } else if (/^[a-z\d][a-z\d-]*$/.test(this.namespace)) {
-      this.prefix =
-        prefix === '' ? DEFAULT_REGISTRY : bytesOfText(`/${prefix}/`.replace(/\/+/g, '/'));
+    } else if (isNamespaceName(this.namespace)) {
+      this.prefix = bytesOfText(`/${prefix || DEFAULT_REGISTRY}/`.replace(/\/+/g, '/'));
     } else {
       throw new UsageError(`${JSON.stringify(this.namespace)} is not the name of a namespace`);
     }
@@ -67,11 +73,7 @@ export class Selection {
   async rangesIn(state: State): Promise<KeyRange[]> {
     if (this.isOneKey) return [rangeOfKey(this.prefix)];
     if (this.namespace === '') return [rangeOfPrefix(this.prefix)];
-    const ranges = [rangeOfKey(this.#namespaceKey)];
-    for await (const resource of resourcePrefixes(state, this.prefix)) {
-      ranges.push(rangeOfPrefix(Buffer.concat([resource, bytesOfText(`${this.namespace}/`)])));
-    }
-    return ranges.sort((a, b) => a.key.compare(b.key));
+    return namespaceRanges(state, this.prefix, this.namespace);
   }
 
   /** Why nothing was found at a revision. */
@@ -124,13 +126,29 @@ export class Selection {
   }
 
   get #namespaceKey(): Buffer {
-    return Buffer.concat([this.prefix, bytesOfText(`namespaces/${this.namespace}`)]);
+    return namespaceKey(this.prefix, this.namespace);
   }
 }
 
+const namespaceKey = (registry: Buffer, namespace: string): Buffer =>
+  Buffer.concat([registry, bytesOfText(`namespaces/${namespace}`)]);
+
+/** The ranges that hold a namespace and its objects in a state, in order. */
+export async function namespaceRanges(
+  state: State,
+  registry: Buffer,
+  namespace: string,
+): Promise<KeyRange[]> {
+  const ranges = [rangeOfKey(namespaceKey(registry, namespace))];
+  for await (const resource of resourcePrefixes(state, registry)) {
+    ranges.push(rangeOfPrefix(Buffer.concat([resource, bytesOfText(`${namespace}/`)])));
+  }
+  return ranges.sort((a, b) => a.key.compare(b.key));
+}
+
 /**
- * The prefix of each resource: `pods/`, but `services/specs/` and `example.com/widgets/`. Names have no slash, so
- * only the keys of a resource with namespaces have another one. Keys alone decide, because values may be encrypted.
+ * The prefix of each resource. Names have no slash, so only the keys of a resource with namespaces have another one.
+ * Keys alone decide, because values may be encrypted.
  */
 async function* resourcePrefixes(state: State, registry: Buffer): AsyncGenerator<Buffer> {
   let range = rangeOfPrefix(registry);
@@ -138,7 +156,7 @@ async function* resourcePrefixes(state: State, registry: Buffer): AsyncGenerator
     const { first } = await state.probe(range);
     if (first === undefined) return;
     const path = first.toString('latin1', registry.length);
-    const [name] = /^(?:(?:services|[^/.]*\.[^/]*)\/[^/]+|(?!services\/)[^/.]+)\//.exec(path) ?? [];
+    const name = resourceOf(path);
     const resource = name && first.subarray(0, registry.length + name.length);
     if (resource) yield resource;
     range = { ...range, key: resource ? prefixEnd(resource) : keyAfter(first) };

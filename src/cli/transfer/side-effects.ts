@@ -50,14 +50,23 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
   },
 ];
 
+/** The garbage collector's `absentOwnerCache` keeps a UID until the process ends. */
+const ABSENT_OWNERS =
+  'note: if a deleted object owns others, restart kube-controller-manager, best before the write. It remembers that owner as deleted, and may delete what it owns\n';
+
 /** Collects the writes of a plan that need the operator's attention. */
 export class SideEffects {
   readonly #found = SIDE_EFFECTS.map((effect) => ({ ...effect, keys: new Tally() }));
   #hasObjects = false;
+  #bringsBackUids = false;
 
   add(write: ObjectWrite): void {
     if (write.current === undefined && write.wanted === undefined) return;
     this.#hasObjects = true;
+    const { current, wanted } = write;
+    this.#bringsBackUids ||=
+      wanted !== undefined &&
+      (current === undefined || readable(current)?.id !== readable(wanted)?.id);
     for (const { appliesTo, keys } of this.#found) if (appliesTo(write)) keys.add(write.key);
   }
 
@@ -67,6 +76,7 @@ export class SideEffects {
     const lists = this.#found.filter(({ keys }) => keys.count > 0);
     return [
       'note: these writes bypass the API server, so no validation, admission or ResourceQuota applies\n',
+      this.#bringsBackUids ? ABSENT_OWNERS : '',
       ...lists.map(({ keys, text }) => `warning: ${keys.describe(text)}`),
     ].join('');
   }

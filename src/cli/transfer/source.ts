@@ -21,9 +21,8 @@ import { convertDatabase } from '../../server/snapshots/convert.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
-import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
-import { lateNote, TIME_EXAMPLES, wantedMoment } from '../etcdutl/backup.js';
+import { lateNote } from '../etcdutl/backup.js';
 import {
   CLUSTER_OPTION,
   chooseCluster,
@@ -31,12 +30,15 @@ import {
   openBackup,
   timeText,
 } from '../etcdutl/backup-parts.js';
+import { atOption, momentWarning, TIME_EXAMPLES, wantedMoment } from '../etcdutl/moment.js';
 import { fileNamedBy, withPlainFile, withTemporaryDirectory } from '../etcdutl/source.js';
 import { UsageError } from '../framework/arguments.js';
+import type { Invocation } from '../framework/command.js';
 import { integerOption, type OptionValues, textOption } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
 import { type Cluster, HistoryState, isRefusal } from './cluster.js';
-import type { Selection } from './selection.js';
+import { revisionsAround, skewOf } from './member-time.js';
+import { Selection } from './selection.js';
 import type { State } from './state.js';
 import { checkDecided, MAX_UNTIMED_MS, type RevisionFinder } from './unclear-time.js';
 
@@ -50,7 +52,7 @@ export const tempDirectoryOf = (options: OptionValues): string =>
 
 export const SOURCE_OPTIONS = [
   integerOption('rev', 'the keys as they were at this revision'),
-  textOption('at', '', `the keys as they were at a time like ${TIME_EXAMPLES}`),
+  atOption(`the keys as they were at a time like ${TIME_EXAMPLES}`),
   textOption('from', '', 'read the backup or snapshot at this path or URL, not the history'),
   KEY_OPTION,
   CLUSTER_OPTION,
@@ -67,35 +69,86 @@ interface Unpacked {
   readonly revision?: number | undefined;
 }
 
+/** Gets the wanted state, and with `--until` the state at that revision. */
+type Work = (state: State, end: State | undefined) => Promise<void>;
+
 export class Source {
+  readonly selection: Selection;
   readonly #options: OptionValues;
   readonly #terminal: Terminal;
-  readonly #selection: Selection;
   readonly #from: string;
-  readonly #moment: Moment;
+  readonly #until: number | undefined;
+  #moment: Moment;
+  #isOnMemberClock = false;
+  #sameMomentFlag = '';
   #file: Promise<SourceFile | undefined> | undefined;
 
-  /** @throws UsageError */
-  constructor(options: OptionValues, terminal: Terminal, selection: Selection) {
+  /**
+   * `isRepeated`: the line is an earlier one, with the flags that its run has printed.
+   * @throws UsageError
+   */
+  constructor(
+    invocation: Invocation,
+    terminal: Terminal,
+    {
+      until,
+      isRepeated,
+    }: { readonly until?: number | undefined; readonly isRepeated?: boolean } = {},
+  ) {
+    const { options } = invocation;
     this.#options = options;
     this.#terminal = terminal;
-    this.#selection = selection;
     this.#from = options.text('from');
+    this.#until = until;
+    // First, because the rest of a mistyped time looks like keys.
     this.#moment = wantedMoment(options, 'rev');
+    this.selection = new Selection(invocation);
+    if (isRepeated && this.#isRelative) {
+      if (!options.isGiven('rev')) {
+        throw new UsageError(
+          'a time with "ago" has moved on since the first run: add the --rev or --at that it has printed',
+        );
+      }
+      this.#moment = { revision: options.integer('rev') };
+    }
     if (options.isGiven('from') && this.isHistory)
       this.#say('warning: --from is empty, so the running cluster is read');
     if (options.isGiven('rev') && options.integer('rev') < 1) {
       throw new UsageError('--rev must be 1 or more');
     }
-    if ((this.#moment.unixMs ?? 0) > systemClock.unixMs() + MAX_UNTIMED_MS) {
-      throw new Error(`${timeText(this.#moment.unixMs ?? 0)} is in the future`);
-    }
+    if (until !== undefined && until <= (this.#moment.revision ?? until))
+      throw new UsageError('--until needs --rev with an earlier revision, and no --at');
   }
 
   /** The flag that a second run needs to read the same state, with a space after it; empty if it needs none. */
   get sameMomentFlag(): string {
-    const isRelative = parseAge(this.#options.text('at')) !== undefined;
-    return isRelative ? `--at=${timeText(this.#moment.unixMs ?? 0)} ` : '';
+    return this.#sameMomentFlag;
+  }
+
+  get #isRelative(): boolean {
+    return parseAge(this.#options.text('at')) !== undefined && this.#moment.unixMs !== undefined;
+  }
+
+  /** Counts an age on the member's clock, where the times of the history and the backup were taken. */
+  async useClockOf(cluster: Cluster): Promise<void> {
+    const { unixMs } = this.#moment;
+    // Another cluster has other clocks.
+    if (unixMs === undefined || (!this.isHistory && this.#options.text('cluster') !== '')) return;
+    const skew = await skewOf(cluster);
+    if (skew === undefined) return;
+    this.#isOnMemberClock = true;
+    this.#terminal.writeError(skew.warning);
+    if (!this.#isRelative) refuseFuture(unixMs - Math.max(skew.aheadMs, 0), unixMs);
+    else this.#moment = { ...this.#moment, unixMs: Math.max(unixMs + skew.aheadMs, 0) };
+  }
+
+  #checkMoment(): void {
+    if (this.#isOnMemberClock) return;
+    const { unixMs = 0 } = this.#moment;
+    refuseFuture(unixMs, unixMs);
+    // Without the member's clock, the history has no times.
+    if (!this.isHistory || unixMs === 0)
+      this.#terminal.writeError(momentWarning(this.#options, this.#moment));
   }
 
   get isHistory(): boolean {
@@ -112,26 +165,26 @@ export class Source {
     return this.#file;
   }
 
-  async withHistory(
-    cluster: Cluster,
-    newest: number,
-    work: (state: State) => Promise<void>,
-  ): Promise<void> {
+  async withHistory(cluster: Cluster, newest: number, work: Work): Promise<void> {
+    this.#checkMoment();
+    const until = this.#until;
     const { unixMs, revision: given = newest, expectedRevision } = this.#moment;
     if (expectedRevision !== undefined) throw new UsageError('give either --rev or --at');
-    if (given > newest) throw new Error(`the cluster is only at revision ${newest}`);
+    if ((until ?? given) > newest) throw new Error(`the cluster is only at revision ${newest}`);
     const around = unixMs === undefined ? undefined : await revisionsAround(cluster, unixMs);
     const state = new HistoryState(cluster, around?.revision ?? given);
+    // Unlike a time, a revision means the same at every member.
+    if (this.#isRelative) this.#sameMomentFlag = `--rev=${state.revision} `;
     try {
       if (around?.isOpen) {
         const unclear = { state, lastRevision: around.nextRevision, isVague: around.isVague };
-        const note = await checkDecided(unclear, this.#selection, (request) =>
+        const note = await checkDecided(unclear, this.selection, (request) =>
           cluster.call(Inspect.methods.revisions, request),
         );
         this.#terminal.writeError(note);
       }
       this.#say(`Reading revision ${state.revision} from the history`);
-      await work(state);
+      await work(state, until === undefined ? undefined : new HistoryState(cluster, until));
     } catch (error) {
       if (!isRefusal(error, 'Compacted')) throw error;
       throw new Error(`revision ${state.revision} has been compacted. ${USE_FROM}`);
@@ -139,7 +192,10 @@ export class Source {
   }
 
   /** Unpacks `--from` into a temporary store. `clusterId` chooses among the clusters of a backup. */
-  async withSaved(clusterId: string, work: (state: State) => Promise<void>): Promise<void> {
+  async withSaved(clusterId: string, work: Work): Promise<void> {
+    this.#checkMoment();
+    if (this.#isRelative) this.#sameMomentFlag = `--at=${timeText(this.#moment.unixMs ?? 0)} `;
+    const until = this.#until;
     const snapshot = await this.snapshot();
     const parent = tempDirectoryOf(this.#options);
     await stat(parent).catch((error: unknown) => {
@@ -157,11 +213,11 @@ export class Source {
         if (this.#moment.unixMs !== undefined && state.revision < replay.revision) {
           const unclear = { state, lastRevision: replay.revision, isVague: false };
           this.#terminal.writeError(
-            await checkDecided(unclear, this.#selection, savedRevisions(replay)),
+            await checkDecided(unclear, this.selection, savedRevisions(replay)),
           );
         }
         this.#say(`Reading revision ${state.revision} from ${origin}`);
-        await work(state);
+        await work(state, until === undefined ? undefined : savedState(replay, until));
       } finally {
         await replay.close();
       }
@@ -191,7 +247,7 @@ export class Source {
   }
 
   async #unpackBackup(clusterId: string, path: string): Promise<Unpacked> {
-    const moment = this.#moment;
+    const moment = this.#until === undefined ? this.#moment : { revision: this.#until };
     const opened = await openBackup(this.#from, this.#options.text(KEY_OPTION.name));
     const { storage } = opened;
     const hasOwn = [...opened.timelines, ...opened.hidden].some(
@@ -242,29 +298,14 @@ export class Source {
   }
 }
 
-function skipRefusal(error: unknown): undefined {
-  if (!(error instanceof BackupError)) throw error;
+/** `localMs` is the time on this machine's clock. */
+function refuseFuture(localMs: number, typedMs: number): void {
+  if (localMs > systemClock.unixMs() + MAX_UNTIMED_MS)
+    throw new Error(`${timeText(typedMs)} is in the future`);
 }
 
-/**
- * The revisions that the member has seen before a time and after it. `isOpen`: the revision at that
- * time may be any of those in between.
- */
-async function revisionsAround(cluster: Cluster, unixMs: number) {
-  const found = await cluster
-    .call(Inspect.methods.revisionAt, { unixMs })
-    .catch((error: unknown) => {
-      if (!isUnknownMethod(error)) throw error;
-      throw new Error('this server does not report when it wrote a revision: use --rev');
-    });
-  if (found.revision === 0) {
-    throw new Error(
-      `the member does not know its revision at ${timeText(unixMs)}: it has started later, or its clock was set back. ` +
-        'Use --rev, or name the backup with --from',
-    );
-  }
-  const isOpen = found.nextRevision > found.revision && unixMs > found.unixMs;
-  return { ...found, isOpen, isVague: unixMs - found.unixMs > MAX_UNTIMED_MS };
+function skipRefusal(error: unknown): undefined {
+  if (!(error instanceof BackupError)) throw error;
 }
 
 // The rest reads the temporary store that was made from a backup or a snapshot.

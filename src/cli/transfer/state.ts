@@ -5,6 +5,14 @@ import type { KeyRange } from '../etcdctl/ranges.js';
 /** What is kept of a key. Its revisions and version are those of the new write. */
 export type Entry = Pick<KeyValue, 'key' | 'value' | 'lease'>;
 
+/** A key that is to be written. */
+export interface Wanted extends Entry {
+  /** When this cluster wrote it; undefined if it may come from another one. */
+  readonly ownRevision?: number;
+  /** It had another key when it was written. */
+  readonly isRenamed?: boolean;
+}
+
 /** The keys of one revision: of a running cluster, a backup or a snapshot file. */
 export interface State {
   readonly revision: number;

@@ -17,9 +17,11 @@ export type Values = readonly [current: Buffer | undefined, wanted: Buffer | und
 /** Counts keys, and remembers the first ones for a report. */
 export class Tally {
   count = 0;
+  first: Buffer | undefined;
   readonly #named: { readonly name: string; readonly values: Values | undefined }[] = [];
 
   add(key: Buffer, values?: Values): void {
+    this.first ??= Buffer.from(key);
     if (++this.count <= MAX_NAMED_KEYS) this.#named.push({ name: shortKey(key), values });
   }
 

@@ -40,7 +40,7 @@ export async function checkDecided(
 ): Promise<string> {
   const bounds = { afterRevision: state.revision, beforeRevision: lastRevision + 1 };
   const found: RevisionChanges[] = [];
-  let [mustChoose, hasMore] = [isVague || selection.isOneKey, false];
+  let [repeats, hasMore] = [false, false];
   try {
     for (const range of await selection.rangesIn(state)) {
       const { revisions, more, repeatsKey } = await find({
@@ -49,7 +49,7 @@ export async function checkDecided(
         limit: MAX_SHOWN_REVISIONS,
       });
       found.push(...revisions);
-      mustChoose ||= repeatsKey === true;
+      repeats ||= repeatsKey === true;
       hasMore ||= more;
     }
     if (found.length === 0) return '';
@@ -66,7 +66,8 @@ export async function checkDecided(
   ];
   const list = lines.map((line) => `  ${line}\n`).join('');
   const problem = 'the keys were changed too close to that time to know which revision is meant';
-  if (mustChoose)
+  if (isVague || selection.isOneKey)
     throw new Error(`${problem}. Give one of these in place of --at:\n${list.trimEnd()}`);
-  return `warning: ${problem}. The earliest is used; for another, give it in place of --at:\n${list}`;
+  const loss = repeats ? ', so a good write just before that time may be missing' : '';
+  return `warning: ${problem}. The earliest is used${loss}; for another, give it in place of --at:\n${list}`;
 }

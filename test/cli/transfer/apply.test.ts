@@ -46,7 +46,12 @@ async function writesOf(wanted: Values, present: Values = {}): Promise<string[]>
     writes.push(`${clock.nowMs() - startMs} ms ${request.compare[0]?.key}`);
     return { succeeded: true };
   }
-  const cluster = new Cluster({ unary } as Cluster['connection'], 1000, clock);
+  const serverStream = (_method: unknown, _request: unknown) => Readable.from([]);
+  const cluster = new Cluster(
+    { unary, serverStream } as unknown as Cluster['connection'],
+    1000,
+    clock,
+  );
   const options = { since: 1, endedLeases: 'skip' } as const;
   const plan = new Plan(new PresentState(cluster, 1), options, new FileSpool(''));
   await plan.addWanted(Readable.from(entriesOf(wanted)), () => {});

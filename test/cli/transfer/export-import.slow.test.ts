@@ -11,6 +11,7 @@ import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { programAt, requireProgram } from '../../support/programs.js';
+import { repositoryRoot } from '../../support/repository.js';
 import { numbered, type Store, startStore } from './support.js';
 
 const bytesIn = async ({ client }: Store) =>
@@ -62,6 +63,11 @@ it('any bytes go to etcd, and come back by export, by its etcdctl and from its s
   await etcd.kvorum('del a z');
   await etcd.kvorum(`undo --prefix= --rev=${then} --yes`);
   assert.deepEqual(await bytesIn(etcd), wanted);
+  await etcd.kvorum('del a c');
+  const deletion = await etcd.revision();
+  await etcd.put({ b: 'later', new: 'later' });
+  const line = `undo --prefix= --rev=${deletion - 1} --until=${deletion} --yes`;
+  assert.match(await etcd.kvorum(line), /^1 key to create:\n {2}a\n1 key changed meanwhile/);
   await etcd.refuses(`undo --prefix= --at=${new Date().toISOString()}`, /use --rev/);
 });
 
@@ -114,4 +120,45 @@ it('a stream that breaks goes on in pages, at the same revision', async (t) => {
   for await (const { key, value } of keysIn(state, [rangeOfPrefix(EMPTY)]))
     found.push([key, value]);
   assert.deepEqual(found, wanted);
+});
+
+it('import replaces one prefix by another, in keys only', async (t) => {
+  const store = await startStore(t);
+  const keys = { '/café/a': '/café/a', '/café/b/café/': 'é', '/other/a': '1' };
+  await store.put(keys);
+  const file = await store.kvorum('export --prefix=');
+  assert.match(file, /"\/café\/a"/);
+  const revision = await store.revision();
+  for (const [flags, message] of Object.entries({
+    '--prefix=/café/': /together/,
+    '--dest-prefix=/bistro/': /together/,
+    '--prefix=/cafe/ --dest-prefix=/bistro/': /no key has the prefix \/cafe\//,
+    '--prefix=/other/a --dest-prefix=': /would be empty/,
+    '--prefix=/café/ --dest-prefix=/other/': /would replace values/,
+  })) {
+    await store.refuses(`import - ${flags}`, message, file);
+  }
+  await store.refuses('import -', /another code page/, Buffer.from(file).toString('latin1'));
+  assert.equal(await store.revision(), revision);
+  const { stderr } = await store.run('import - --prefix=/café/ --dest-prefix=/bistro/', file);
+  assert.match(stderr, /note: 1 key without the prefix, and left out/);
+  assert.deepEqual(await store.content('/'), {
+    ...keys,
+    '/bistro/a': '/café/a',
+    '/bistro/b/café/': 'é',
+  });
+});
+
+it('an export that was saved through a terminal can be imported, and keeps its warnings', async (t) => {
+  if (requireProgram(t, 'script') === undefined) return;
+  const store = await startStore(t);
+  const keys = { '/shop/é': '1', '/shop2': '2' };
+  await store.put(keys);
+  const flags = `--endpoints=${store.member.clientUrl} --command-timeout=60s --dial-timeout=60s`;
+  const line = `ETCDCTL_TYPO=1 ${join(repositoryRoot, 'bin/kvorum')} export --prefix=/shop ${flags}`;
+  const { stdout } = await runCommand('script', ['-qec', line, '/dev/null']);
+  assert.match(stdout, /"warning":"warning: the prefix ends within a name.*\r\n$/);
+  await store.kvorum('del /shop --prefix');
+  await store.kvorum('import -', stdout);
+  assert.deepEqual(await store.content('/'), keys);
 });

@@ -17,7 +17,7 @@ const ENTRIES = [
   { key: Buffer.from('/a'), value: Buffer.from('grün'), lease: 7587891234567890123n },
   { key: Buffer.from('/b'), value: Buffer.alloc(0), lease: 0n },
 ];
-const EXPORT = firstLine(5) + ENTRIES.map(lineOf).join('') + lastLine(2);
+const EXPORT = firstLine(5) + ENTRIES.map(lineOf).join('') + lastLine(2, { isAscii: false });
 const KVS = [
   '{"key":"L2E=","create_revision":2,"mod_revision":2,"version":1,"value":"Z3LDvG4=","lease":7587891234567890123}',
   '{"key":"L2I=","create_revision":3,"mod_revision":3,"version":1}',
@@ -28,15 +28,15 @@ const responseOf = (...kvs: unknown[]) =>
 describe('a file of keys', () => {
   it('has readable lines', () => {
     assert.deepEqual(EXPORT.split('\n'), [
-      '{"kvorum_export":1,"revision":5}',
-      '{"key_text":"/a","value_text":"gr\\u00fcn","lease":"7587891234567890123"}',
+      '{"kvorum_export":1,"revision":5,"encoding":"✓ UTF-8"}',
+      '{"key_text":"/a","value_text":"grün","lease":"7587891234567890123"}',
       '{"key_text":"/b","value_text":""}',
-      '{"exported_keys":2}',
+      '{"exported_keys":2,"ascii":false}',
       '',
     ]);
   });
 
-  it('keeps any bytes, however it is cut into chunks, in ASCII without controls', async () => {
+  it('keeps any bytes, however it is cut into chunks, without controls', async () => {
     const tricky = fc.constantFrom(...'"\\{}[],\n\r\ufeff\u009b\u2028é😀', '"lease":1,');
     const bytes = fc.oneof(
       fc.uint8Array().map((array) => Buffer.from(array)),
@@ -54,14 +54,16 @@ describe('a file of keys', () => {
       fc.asyncProperty(fc.array(entry), fc.integer({ min: 1, max: 99 }), async (entries, size) => {
         const file = firstLine(1) + entries.map(lineOf).join('') + lastLine(entries.length);
         assert.deepEqual(await read(file, size), entries);
-        assert.match(file, /^[ -~\n]*$/);
+        assert.doesNotMatch(file, /[^\P{Cc}\n]|\u2028|\ufeff/u);
       }),
     );
   });
 
   for (const [name, file] of Object.entries({
     'with CRLF and empty lines': EXPORT.replaceAll('\n', '\r\n\r\n'),
-    'as kvorum 0.2 wrote it': EXPORT.replace('\\u00fc', 'ü'),
+    'as kvorum 0.2 wrote it': EXPORT.replace(/,"(?:encoding|ascii)":[^}]*/g, ''),
+    'with escapes': EXPORT.replace('ü', '\\u00fc').replace('✓', '\\u2713'),
+    'after a log line': `{"level":"warn","ts":"","msg":"unrecognized variable"}\r\n${EXPORT}`,
     'of one get for each key': responseOf(KVS[0]) + responseOf(KVS[1]),
     'with a byte order mark': `\ufeff${EXPORT}`,
     'in UTF-16': Buffer.from(`\ufeff${EXPORT}`, 'utf16le'),
@@ -84,6 +86,24 @@ describe('a file of keys', () => {
   it('is read after a prompt for the password', async () => {
     assert.deepEqual(await read(`Password: \n${EXPORT}`, 1000), ENTRIES);
   });
+
+  const throughCodePage = (name: string) => (text: string) =>
+    new TextDecoder(name).decode(Buffer.from(text));
+  for (const [name, convert] of Object.entries({
+    'UTF-16 by way of code page 866': (text: string) =>
+      Buffer.from(`\ufeff${throughCodePage('ibm866')(text)}`, 'utf16le'),
+    'UTF-8 by way of code page 1252': throughCodePage('windows-1252'),
+    'UTF-8 by way of code page 936': throughCodePage('gbk'),
+    'code page 1252': (text: string) =>
+      Buffer.from(text.replace('✓', 'G£ô').replace('ü', '++'), 'latin1'),
+    ASCII: (text: string) => text.replace(/[^\0-~]/g, '?'),
+  })) {
+    it(`is refused after a conversion to ${name}, unless its keys are ASCII`, async () => {
+      await assert.rejects(read(convert(EXPORT)), /converted to another code page/);
+      const plain = ENTRIES.slice(1);
+      assert.deepEqual(await read(convert(firstLine(5) + plain.map(lineOf) + lastLine(1))), plain);
+    });
+  }
 
   it('is refused wherever it is cut off', async () => {
     for (const file of [EXPORT.trim(), responseOf(...KVS).trim()].map((text) =>
@@ -112,7 +132,7 @@ describe('a file of keys', () => {
     [firstLine(1) + EXPORT, /line 2: the export is cut off/],
     ['{"kvorum_export":2}', /newer kvorum/],
     ['['.repeat(100), /nested too deeply/],
-    [Buffer.from(EXPORT.replace('\\u00fc', 'ü'), 'latin1'), /not UTF-8/],
+    [Buffer.from(EXPORT.replace('✓', '?'), 'latin1'), /not UTF-8/],
   ] as const) {
     it(`is refused with ${message}`, () => assert.rejects(read(file), message));
   }

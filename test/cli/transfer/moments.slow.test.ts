@@ -1,7 +1,7 @@
 /** Finding the moment and the keys for an undo, with what `history` prints. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { after, before, describe, it, mock } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { Inspect } from '../../../src/proto/generated/kvorumpb.js';
 import { untilSaved } from '../../backup/saved.js';
@@ -16,9 +16,12 @@ describe('an undo', () => {
   const cleanup = new CleanupList();
   const backup = temporaryDirectory(cleanup);
   let store: Store;
+  let startMs = 0;
   before(async () => {
     store = await startStore(cleanup, { flags: [`--backup-url=file://${backup}`] });
+    await store.put({ '/ago': 'good' });
     await untilMarked();
+    startMs = Date.now();
   });
   after(() => cleanup.run());
 
@@ -78,7 +81,17 @@ describe('an undo', () => {
     const restore = `kvorum backup restore ${backup} --data-dir=${temporaryDirectory(t)}/data`;
     const restored = await shell(`${restore} --at '${times[1]}'`);
     assert.match(restored.stdout, new RegExp(`holds revision ${(await store.revision()) - 1},`));
-    assert.match((await shell(`${restore} --at ''`)).stderr, /--at takes a time/);
+    const newest = await shell(`${restore}2 --at ''`);
+    assert.match(newest.stderr, /^warning: --at is empty/);
+    assert.match(newest.stdout, new RegExp(`holds revision ${await store.revision()},`));
+    for (const from of ['', ` --from=${backup}`]) {
+      const { stdout, stderr } = await store.run(`export /config --at=${from}`);
+      assert.match(stderr + stdout, /^warning: --at is empty.*"wrong"/s);
+    }
+    assert.match(
+      (await shell(`${restore}3 --at 0 seconds ago`)).stderr,
+      /^note: by this machine's clock/,
+    );
     assert.match((await shell(`kvorum export /config --at '0s ago' ${flags()}`)).stdout, /"wrong"/);
     assert.match(
       (await shell(`kvorum export /config --at '1h ago' ${flags()}`)).stderr,
@@ -98,8 +111,13 @@ describe('an undo', () => {
       `in place of --at:\\n.*--rev=${revision}  after 1 key written: /quick/a\\n`,
       's',
     );
-    for (const keys of ['/quick/a', '--prefix=/quick/'])
-      await store.refuses(`undo ${keys} --at=${time} --yes`, choice);
+    await store.refuses(`undo /quick/a --at=${time} --yes`, choice);
+    const several = await store.run(`undo --prefix=/quick/ --at=${time}`);
+    assert.match(
+      several.stderr,
+      /^warning: .*The earliest is used, so a good write.* may be missing/,
+    );
+    assert.match(several.stdout, /created later/);
     // The backup has marks of its own.
     const saved = (await store.run(`export /quick/a --rev=${revision} --from=${backup}`)).stderr;
     const before = new Date(Date.parse(/, of (.*)/.exec(saved)?.[1] ?? '') - 1).toISOString();
@@ -164,26 +182,67 @@ describe('an undo', () => {
     assert.match(await store.kvorum(`export /busy --at=${time} --from=${backup}`), /"value_text"/);
   });
 
-  it('with "ago" keeps its moment when it is confirmed', async () => {
-    await store.put({ '/ago': 'good' });
-    await untilMarked();
-    const goodMs = Date.now() - 100;
-    await store.put({ '/ago': 'bad' });
-    const now = mock.method(systemClock, 'unixMs', () => goodMs + 60_000);
-    const undo = ['undo', '/ago', '--at=1m ago'];
-    const preview = await store.kvorum(undo).finally(() => now.mock.restore());
-    const more = /add: (.*)/.exec(preview)?.[1]?.split(' ') ?? [];
-    await store.refuses([...undo, ...more.slice(1)], /has moved on/);
-    await store.kvorum([...undo, ...more]);
-    assert.deepEqual(await store.content('/ago'), { '/ago': 'good' });
+  it('counts an age on the clock of the member, and keeps its moment when it is confirmed', async (t) => {
+    // The tests above have taken a while, and all of that time fits.
+    const goodMs = Math.round((startMs + Date.now()) / 2);
+    let skewMs = 0;
+    // The command runs in this process, and the member in another one.
+    t.mock.method(systemClock, 'unixMs', () => Date.now() + skewMs);
+    for (const [from, wrongMs] of [
+      [[], 3_600_000],
+      [[], -3_600_000],
+      [[`--from=${backup}`], 3_600_000],
+    ] as const) {
+      skewMs = wrongMs;
+      await untilSaved(`file://${backup}`, await store.put({ '/ago': 'bad' }));
+      const undo = ['undo', '/ago', ...from, '--at', `${(Date.now() - goodMs) / 1000}s`, 'ago'];
+      const { stdout, stderr } = await store.run(undo);
+      assert.match(
+        stderr,
+        new RegExp(`clock is (?:1h|59m).* ${skewMs > 0 ? 'behind' : 'ahead of'} this`),
+      );
+      const more = /add: (.*)/.exec(stdout)?.[1]?.split(' ') ?? [];
+      await store.refuses([...undo, ...more.slice(1)], /has moved on/);
+      await store.kvorum([...undo, ...more]);
+      assert.deepEqual(await store.content('/ago'), { '/ago': 'good' });
+    }
+    // A time that history has printed is not in the future because this machine is behind.
+    skewMs = -3_600_000;
+    assert.match(
+      await store.kvorum(`export /ago --at=${new Date(goodMs).toISOString()}`),
+      /"good"/,
+    );
     assert.match((await store.run('export /ago --from=')).stderr, /warning: --from is empty/);
+  });
+
+  it('takes a prefix as get does, and one that looks like a flag', async () => {
+    const rev = `--rev=${await store.put({ '/typed/a': 'good', '-typed/a': 'good' })}`;
+    await store.put({ '/typed/a': 'bad', '-typed/a': 'bad' });
+    for (const words of [
+      ...[`/typed/ --prefix ${rev}`, `${rev} /typed/ --prefix`, `--prefix ${rev} /typed/`],
+      ...[
+        `/typed/ --prefix -w simple ${rev}`,
+        `--prefix /typed/ ${rev}`,
+        `--prefix -typed/ ${rev}`,
+      ],
+    ]) {
+      assert.match(
+        await store.kvorum(`undo ${words}`),
+        /^1 key to replace:\n {2}.typed\/a\n/,
+        words,
+      );
+      assert.match(await store.kvorum(`export ${words}`), /typed\/a","value_text":"good"/, words);
+    }
   });
 
   it('gets its prefix as get does, or as undo does, and no password into its line', async () => {
     await store.put({ '/p/a': '' });
     for (const words of ['--prefix /p/', '/p/ --prefix', '--prefix=/p/']) {
       const text = await store.kvorum(`history ${words} --user=ann:secret`);
-      assert.match(text, /1 key written: \/p\/a\n.* undo --prefix=\/p\/ --rev=\d+ --user=ann\n$/);
+      assert.match(
+        text,
+        /1 key written: \/p\/a\n.* undo --prefix=\/p\/ --rev=\d+ --until=\d+ --user=ann\n$/,
+      );
     }
     assert.match((await store.run('history /p/')).stderr, /add --prefix/);
     await store.refuses('history --prefix', /needs one prefix/);

@@ -240,31 +240,51 @@ describe('undo', () => {
     assert.equal((await written())[0], '/k/namespaces/specs');
   });
 
-  it('names the objects that controllers delete again', async () => {
-    const then = await store.put({
+  it('names the objects that controllers delete again or make anew, and a way to retry', async () => {
+    const pod = (uid: string) =>
+      JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { uid } });
+    const pods = {
       '/registry/pods/a/b': 'k8s:enc:',
       '/registry/pods/a/c': 'k8s:enc:',
-    });
+      '/registry/pods/a/d': pod('old'),
+    };
+    await store.put(pods);
     await store.kvorum('del /registry/ --prefix');
-    const del = [
-      `--endpoints=${store.member.clientUrl}`,
-      '--command-timeout=60s',
-      'del',
-      '/registry/pods/a/b',
-    ];
-    const onError = (text: string) =>
-      text.startsWith('Looking') && execFileSync(join(repositoryRoot, 'bin/etcdctl'), del);
-    const { stdout } = await store.run(`undo --prefix=/registry/ --rev=${then} --yes`, '', onError);
-    assert.match(stdout, /1 key deleted again.*\n {2}\/registry\/pods\/a\/b\nDone: 1 of 2/);
+    const etcdctl = (...words: string[]) =>
+      execFileSync(join(repositoryRoot, 'bin/etcdctl'), [
+        `--endpoints=${store.member.clientUrl}`,
+        '--command-timeout=60s',
+        ...words,
+      ]);
+    const onError = (text: string) => {
+      if (!text.startsWith('Looking')) return;
+      etcdctl('del', '/registry/pods/a/b');
+      etcdctl('put', '/registry/pods/a/d', pod('new'));
+    };
+    const [undo] = /undo .*/.exec(await store.kvorum('history --prefix /registry/')) ?? [];
+    const { stdout } = await store.run(`${undo} --yes`, '', onError);
+    assert.match(stdout, /restart kube-controller-manager/);
+    assert.match(
+      stdout,
+      /2 keys deleted again.*\n(?: {2}\/registry\/pods\/a\/[bd]\n){2}Done: 1 of 3/,
+    );
+    const [, flag] = /once more with (\S+):/.exec(stdout) ?? [];
+    assert.match(await store.kvorum(`${undo} ${flag}`), /^1 key to create.*1 key to replace/s);
   });
 
   it('explains a wrong command line, and changes nothing', async () => {
     const revision = await store.revision();
     for (const [flags, message] of Object.entries({
       '--rev=2': /--prefix or --kubernetes-namespace is required/,
-      '--prefix=/a/ --at=': /--at takes/,
+      '--prefix=/a/ --at=': /--rev or --at is required/,
+      '/a --at 10 minutes back': /--at takes/,
+      '--prefix=/a/ --rev=3 --until=3': /--until needs --rev with an earlier/,
+      '--prefix=/a/ --at=@1 --until=3': /--until needs --rev/,
+      '--prefix=/a/ --rev=3 --until=99999': /only at revision/,
       '/a /b --rev=2': /name one key/,
-      '/a/ --prefix --rev=2': /as in --prefix=\/shop\//,
+      '--prefix --rev=2': /as in --prefix=\/shop\//,
+      '/a/ --prefix=/b/ --rev=2': /name one key/,
+      '/a/ --prefix --rve=2 --rev=2': /name one key/,
       '--prefix=/a/': /--rev or --at is required/,
       '--prefix=/a/ --rev=0': /1 or more/,
       '--prefix=/a/ --rev=99999': /only at revision/,

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { objectOf } from '../../../src/cli/transfer/objects.js';
 import { SideEffects } from '../../../src/cli/transfer/side-effects.js';
 import { WriteOrder } from '../../../src/cli/transfer/write-order.js';
 import fc from '../../support/fast-check.js';
+import { repositoryRoot } from '../../support/repository.js';
 
 const ENCRYPTED = 'k8s:enc:aescbc:v1:key1:…';
 
@@ -96,6 +99,14 @@ test('encrypted objects are ordered by their resource, below any prefix', async 
       Object.keys(values).map((key) => [key]),
     );
   }
+});
+
+test('an object in CBOR has its owners and finalizers too', () => {
+  const file = join(repositoryRoot, 'test/data/kubernetes/cbor-object.json');
+  const { cbor, json } = JSON.parse(readFileSync(file, 'utf8'));
+  const read = (value: Buffer) => objectOf({ key: Buffer.from('/k'), value, lease: 0n });
+  assert.deepEqual(read(Buffer.from(cbor, 'base64')), read(Buffer.from(json)));
+  assert.match(JSON.stringify(read(Buffer.from(json))), /example.com\/cleanup/);
 });
 
 test('a plan names what Kubernetes will not do for it', () => {
