@@ -50,24 +50,20 @@ export const exportKeys: Command = {
       await selection.checkNamespace(state, terminal);
       const ranges = await selection.rangesIn(state);
       terminal.writeError(await selection.neighbourWarning(state));
+      const total = await countIn(state, ranges);
+      if (total === 0) terminal.writeError(`note: ${selection.nothingText(state.revision)}`);
       let [count, isAscii] = [0, true];
-      await withProgress(
-        terminal,
-        'Exporting',
-        await countIn(state, ranges),
-        async (onProgress) => {
-          terminal.write(firstLine(state.revision));
-          for await (const batch of inBatches(keysIn(state, ranges))) {
-            const lines = batch.map(lineOf).join('');
-            terminal.write(lines);
-            isAscii &&= isAsciiText(lines);
-            count += batch.length;
-            onProgress(count);
-          }
-          terminal.write(lastLine(count, { isAscii, warning: warnings.join('').trimEnd() }));
-        },
-      );
-      if (count === 0) terminal.writeError(selection.nothingText(state.revision));
+      await withProgress(terminal, 'Exporting', total, async (onProgress) => {
+        terminal.write(firstLine(state.revision));
+        for await (const batch of inBatches(keysIn(state, ranges))) {
+          const lines = batch.map(lineOf).join('');
+          terminal.write(lines);
+          isAscii &&= isAsciiText(lines);
+          count += batch.length;
+          onProgress(count);
+        }
+        terminal.write(lastLine(count, { isAscii, warning: warnings.join('').trimEnd() }));
+      });
       terminal.writeError(`Exported ${keysText(count)}.\n`);
     };
     if (!source.isHistory) return source.withSaved('', write);
