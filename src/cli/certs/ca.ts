@@ -23,13 +23,42 @@ const CLOCK_SKEW_MS = DAY_MS;
 /** A CA lasts this long, unless its certificates are to last longer. */
 const CA_DAYS = 3650;
 
+const DEFAULT_DAYS = 365;
+/** X.509 has no later time. It stands for "never expires" (RFC 5280 §4.1.2.5). */
+const LAST_UNIX_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
+
 /** When this command signs certificates, and how long they are valid. */
 export interface Term {
   readonly unixMs: number;
-  readonly days: number;
+  /** Without it, a certificate keeps its lifetime, and a new one lasts a year. */
+  readonly days: number | undefined;
 }
 
 export const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+const lifetimeDaysOf = (certificate: X509Certificate): number =>
+  (endOf(certificate) - Date.parse(certificate.validFrom) - CLOCK_SKEW_MS) / DAY_MS;
+
+/**
+ * The lifetime of the certificate that replaces `old`. One that was cut short by the end of its CA
+ * does not show what was asked for, and gets at least the default. `cas` may have signed it.
+ */
+export function daysAfter(old: X509Certificate, cas: readonly X509Certificate[]): number {
+  const days = lifetimeDaysOf(old);
+  const wasCut = !Number.isInteger(days) || cas.some((ca) => endOf(ca) === endOf(old));
+  return Math.max(Math.ceil(days), wasCut ? DEFAULT_DAYS : 1);
+}
+
+/** Renewals of a CA have its name and key. */
+export const isSameCa = (one: X509Certificate, other: X509Certificate): boolean =>
+  one.subject === other.subject && one.publicKey.equals(other.publicKey);
+
+/** A certificate to replace. */
+export interface Predecessor {
+  readonly certificate: X509Certificate;
+  /** See {@link daysAfter}. */
+  readonly days: number;
+}
 
 export function hostsOf(certificate: X509Certificate): string[] {
   const { dnsNames, ipAddresses } = certificateNames(certificate);
@@ -46,7 +75,13 @@ export function subjectOf({
 
 const validityOf = (unixMs: number, days: number): Validity => ({
   notBeforeMs: unixMs - CLOCK_SKEW_MS,
-  notAfterMs: unixMs + days * DAY_MS,
+  notAfterMs: Math.min(unixMs + days * DAY_MS, LAST_UNIX_MS),
+});
+
+/** The old certificate may come from a machine whose clock was ahead. */
+const noShorterThan = (old: X509Certificate, validity: Validity): Validity => ({
+  ...validity,
+  notAfterMs: Math.max(validity.notAfterMs, endOf(old)),
 });
 
 /** A CA with its key. */
@@ -81,7 +116,7 @@ export class Ca {
       keyUsages: ['digitalSignature', 'keyCertSign', 'cRLSign'],
       extendedUsages: [],
       hosts: [],
-      ...validityOf(term.unixMs, Math.max(CA_DAYS, term.days)),
+      ...validityOf(term.unixMs, Math.max(CA_DAYS, term.days ?? 0)),
     };
     return new Ca(signCertificate(request, key), [], key, term);
   }
@@ -92,9 +127,14 @@ export class Ca {
     return new Ca(leaf, chain.slice(1), createPrivateKey(key), term);
   }
 
-  /** The content of `ca.crt`. */
-  get text(): string {
-    return [this.certificate, ...this.#others].join('');
+  /** The content of its file. */
+  get all(): X509Certificate[] {
+    return [this.certificate, ...this.#others];
+  }
+
+  /** Whether this is the CA or another one in its file, with whatever dates. */
+  includes(certificate: X509Certificate): boolean {
+    return this.all.some((each) => isSameCa(each, certificate));
   }
 
   get isSelfSigned(): boolean {
@@ -105,28 +145,39 @@ export class Ca {
    * Whether the CA expires before the requested validity ends. Its certificates then expire with
    * it.
    */
-  get endsEarly(): boolean {
-    return endOf(this.certificate) + 1000 <= this.#term.unixMs + this.#term.days * DAY_MS;
+  endsEarly(predecessor?: Predecessor): boolean {
+    return endOf(this.certificate) + 1000 <= this.#validityAfter(predecessor).notAfterMs;
+  }
+
+  #validityAfter(predecessor: Predecessor | undefined): Validity {
+    const { unixMs, days } = this.#term;
+    if (days !== undefined || predecessor === undefined)
+      return validityOf(unixMs, days ?? DEFAULT_DAYS);
+    return noShorterThan(predecessor.certificate, validityOf(unixMs, predecessor.days));
   }
 
   /** Whether it, or another CA in its file, has signed this. */
   hasSigned(certificate: X509Certificate): boolean {
-    return [this.certificate, ...this.#others].some(({ publicKey }) =>
-      certificate.verify(publicKey),
-    );
+    return this.all.some(({ publicKey }) => certificate.verify(publicKey));
   }
 
   /** With the same name and key, so the old and the new one accept the same certificates. */
   renewed(): Ca {
-    const validity = validityOf(this.#term.unixMs, Math.max(CA_DAYS, this.#term.days));
+    const { unixMs, days = 0 } = this.#term;
+    const ownDays = Math.ceil(lifetimeDaysOf(this.certificate));
+    const validity = noShorterThan(
+      this.certificate,
+      validityOf(unixMs, Math.max(CA_DAYS, days, ownDays)),
+    );
     const certificate = signAgain(this.certificate, validity, this.#key);
     return new Ca(certificate, this.#others, this.#key, this.#term);
   }
 
   /** @throws Error if members would refuse the certificate, as when this CA may not sign its names */
-  issue(holder: Holder, publicKey: KeyObject): X509Certificate {
-    const { unixMs, days } = this.#term;
-    const { notBeforeMs, notAfterMs } = validityOf(unixMs, days);
+  issue(holder: Holder, publicKey: KeyObject, predecessor?: Predecessor): X509Certificate {
+    const { unixMs } = this.#term;
+    const { notBeforeMs, notAfterMs } = this.#validityAfter(predecessor);
+    const knownHosts = predecessor ? hostsOf(predecessor.certificate) : [];
     const isMember = holder.kind === 'member';
     const request: CertificateRequest = {
       subject: subjectOf(holder),
@@ -135,7 +186,8 @@ export class Ca {
       keyUsages: ['digitalSignature'],
       // A member dials its peers, and etcd's JSON gateway dials its own member.
       extendedUsages: isMember ? ['serverAuth', 'clientAuth'] : ['clientAuth'],
-      hosts: holder.hosts,
+      hosts: [...new Set(holder.hosts)].filter((host) => !knownHosts.includes(host)),
+      predecessor: predecessor?.certificate,
       notBeforeMs,
       notAfterMs: Math.min(notAfterMs, endOf(this.certificate)),
     };

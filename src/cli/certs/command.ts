@@ -1,10 +1,9 @@
-import { join } from 'node:path';
 import { systemClock } from '../../base/clock.js';
+import { escapeInvisible } from '../../base/invisible.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup } from '../framework/command.js';
 import {
   booleanOption,
-  integerOption,
   type OptionSpec,
   type OptionValues,
   textOption,
@@ -12,21 +11,23 @@ import {
 import type { Terminal } from '../framework/terminal.js';
 import { ownCommand } from '../own-command.js';
 import { endOf, hostsOf } from './ca.js';
-import { parseHolders } from './holders.js';
+import { parseDays } from './days.js';
+import { itemsOf, parseHolders } from './holders.js';
 import { instructions } from './instructions.js';
 import { DEFAULT_DIRECTORY, dayOf, Plan } from './plan.js';
-import { writeAll } from './writes.js';
+import { reasonOf, writeAll } from './writes.js';
 
 export interface CertsContext {
   readonly terminal: Pick<Terminal, 'write' | 'writeError' | 'environment'>;
 }
 
-/** A hundred years. */
-const MAX_DAYS = 36_500;
-
 const OPTIONS: readonly OptionSpec[] = [
   textOption('dir', DEFAULT_DIRECTORY, 'directory of the CA and the certificates'),
-  { ...integerOption('days', 'how long the certificates are valid'), defaultText: '365' },
+  textOption(
+    'days',
+    '',
+    'how long the certificates are valid; by default as long as before, and new ones 365',
+  ),
 ];
 
 const EXAMPLES = `kvorum certs create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --client root
@@ -48,16 +49,15 @@ const create: Command<CertsContext> = {
   examples: EXAMPLES,
   async run({ terminal }, { arguments: members, options }) {
     const list = (name: string): string[] =>
-      options.isGiven(name) ? options.text(name).split(',') : [];
+      options.isGiven(name) ? itemsOf(options.text(name)) : [];
     const holders = parseHolders(members, list('client'), list('anonymous-client'));
-    const plan = planFor(options, terminal);
-    plan.create(holders);
-    const earlier = plan.memberNames();
-    await carryOut(plan, terminal);
+    let earlier: string[] = [];
+    const plan = await carryOut(options, terminal, (plan) => {
+      plan.create(holders);
+      earlier = plan.memberNames();
+    });
     const directory = options.text('dir');
-    terminal.write(
-      `Keep ${join(directory, 'ca.key')} off the members: it can sign for anybody.\n\n`,
-    );
+    terminal.write(`Keep ${plan.caKeyFile} off the members: it can sign for anybody.\n\n`);
     const setting = { directory, program: ownCommand(terminal.environment) };
     const renewed = plan.outcomes
       .filter(({ action }) => action === 'Renewed')
@@ -69,11 +69,12 @@ const create: Command<CertsContext> = {
 const renew: Command<CertsContext> = {
   usage: 'certs renew [<name>...]',
   summary: 'Renews all certificates, or the named ones, with the same CA and keys',
-  options: [booleanOption('ca', "also renew the CA's certificate, for ten years"), ...OPTIONS],
+  options: [
+    booleanOption('ca', "also renew the CA's certificate, for at least ten years"),
+    ...OPTIONS,
+  ],
   async run({ terminal }, { arguments: names, options }) {
-    const plan = planFor(options, terminal);
-    plan.renew(names, options.boolean('ca'));
-    await carryOut(plan, terminal);
+    await carryOut(options, terminal, (plan) => plan.renew(names, options.boolean('ca')));
     terminal.write(
       'Copy tls.crt and ca.crt of each directory to its machine. Members need no restart.\n',
     );
@@ -87,16 +88,37 @@ export const certs: CommandGroup<CertsContext> = {
   commands: { create, renew },
 };
 
-function planFor(options: OptionValues, { environment }: CertsContext['terminal']): Plan {
-  const [directory, days] = [options.text('dir'), options.integer('days')];
+/** Plans with `decide`, writes the files, and prints what has happened to each. */
+async function carryOut(
+  options: OptionValues,
+  terminal: CertsContext['terminal'],
+  decide: (plan: Plan) => void,
+): Promise<Plan> {
+  const directory = options.text('dir');
   if (directory === '') throw new UsageError('--dir is empty');
-  if (days < 1 || days > MAX_DAYS) throw new UsageError(`--days must be from 1 to ${MAX_DAYS}`);
-  return new Plan(directory, { unixMs: systemClock.unixMs(), days }, ownCommand(environment));
+  const days = options.isSet('days') ? parseDays(options.text('days')) : undefined;
+  try {
+    const program = ownCommand(terminal.environment);
+    const plan = new Plan(directory, { unixMs: systemClock.unixMs(), days }, program);
+    decide(plan);
+    report(plan, await writeAll(plan.writes), terminal);
+    return plan;
+  } catch (cause) {
+    const reason = reasonOf(cause);
+    if (reason === undefined) throw cause;
+    const { path = directory } = cause as NodeJS.ErrnoException;
+    throw new Error(`cannot read ${path}: ${reason}`, { cause });
+  }
 }
 
-async function carryOut(plan: Plan, terminal: CertsContext['terminal']): Promise<void> {
-  await writeAll(plan.writes);
-  for (const warning of plan.warnings) terminal.writeError(`Warning: ${warning}\n`);
+function report(plan: Plan, exposed: readonly string[], terminal: CertsContext['terminal']): void {
+  const warnings = [...plan.warnings];
+  if (exposed.length > 0) {
+    warnings.push(
+      `this file system keeps no permissions, so others may read ${exposed.join(', ')}`,
+    );
+  }
+  for (const warning of warnings) terminal.writeError(`Warning: ${escapeInvisible(warning)}\n`);
   for (const { action, path, certificate } of plan.outcomes) {
     const hosts = hostsOf(certificate);
     const names = hosts.length === 0 ? '' : ` for ${hosts.join(', ')}`;

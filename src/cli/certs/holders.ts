@@ -21,7 +21,9 @@ export const MEMBER_COMMON_NAME = 'kvorum-member';
 
 /** Safe as the name of a directory and in a shell. X.509 allows 64 characters. */
 const NAME = /^\w(?:[\w.@-]{0,62}\w)?$/;
-const RESERVED_NAME = /^ca\.(?:crt|key)$/i;
+/** Users have names like `system:kube-apiserver`. */
+const CLIENT_NAME = /^\w(?:[\w.@:-]{0,62}\w)?$/;
+const RESERVED_NAME = /^ca(?:\.crt|\.key|\.pem|-key\.pem)$/i;
 const DNS_NAME = /^(?=.{1,253}$)(?:\*\.)?(?:\w[\w-]{0,62}\.)*\w[\w-]{0,62}$/;
 const EXAMPLE = 'm1=10.0.0.1';
 
@@ -44,8 +46,8 @@ export function parseHolders(
     throw new UsageError(`a client named ${MEMBER_COMMON_NAME} could join as a member`);
   }
   const seen = new Set<string>();
-  for (const { name } of holders) {
-    checkName(name);
+  for (const { kind, name } of holders) {
+    checkName(name, kind === 'member' ? NAME : CLIENT_NAME);
     // Some file systems ignore the case.
     if (seen.has(name.toLowerCase())) throw new UsageError(`the name ${name} is given twice`);
     seen.add(name.toLowerCase());
@@ -53,19 +55,27 @@ export function parseHolders(
   return holders;
 }
 
-function checkName(name: string): void {
+function checkName(name: string, pattern: RegExp): void {
   if (RESERVED_NAME.test(name)) throw new UsageError(`the name ${name} is that of the CA's file`);
-  if (NAME.test(name)) return;
+  if (pattern.test(name)) return;
+  const signs = pattern === NAME ? '".", "@" or "-"' : '".", "@", ":" or "-"';
   throw new UsageError(
-    `invalid name ${goQuote(name)}: use up to 64 letters, digits and "_", with ".", "@" or "-" between them`,
+    `invalid name ${goQuote(name)}: use up to 64 letters, digits and "_", with ${signs} between them`,
   );
+}
+
+/** The items of a list with commas. A list without any is one empty item, which is refused. */
+export function itemsOf(list: string): string[] {
+  const items = list.split(',').flatMap((item) => item.trim() || []);
+  return items.length > 0 ? items : [''];
 }
 
 function parseMembers(words: readonly string[]): Holder[] {
   const members = new Map<string, Holder>();
+  let name: string | undefined;
   for (const word of words) {
-    let name: string | undefined;
-    for (const item of word.split(',')) {
+    // A variable in quotes may hold several members, separated by spaces or lines.
+    for (const item of itemsOf(word.replace(/\s+(?=[^\s,=]+=)/g, ','))) {
       const equals = item.indexOf('=');
       if (equals >= 0) name = item.slice(0, equals).trim();
       if (name === undefined) {
@@ -73,13 +83,17 @@ function parseMembers(words: readonly string[]): Holder[] {
           `${goQuote(item)} is not NAME=ADDRESS: a member is like ${EXAMPLE}, a client like --client root`,
         );
       }
-      const { host, port } = parseAddress(item.slice(equals + 1).trim());
+      const address = item.slice(equals + 1).trim();
+      if (address === '') throw new UsageError(`${goQuote(item)} has no address, as in ${EXAMPLE}`);
+      const { host, port } = parseAddress(address);
       const member = members.get(name) ?? { kind: 'member', name, hosts: [], port };
       if (member.hosts.length === 0 && host.startsWith('*')) {
         throw new UsageError(`other members cannot dial ${host}: put another address before it`);
       }
       members.set(name, { ...member, hosts: [...member.hosts, host] });
     }
+    // After "m1=a, b" the shell has split a list.
+    if (!/,\s*$/.test(word)) name = undefined;
   }
   return [...members.values()];
 }

@@ -2,8 +2,8 @@
 import { isIP, isIPv6 } from 'node:net';
 import { join, resolve } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
+import { filesOf } from './files.js';
 import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
-import { filesOf } from './plan.js';
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
@@ -69,6 +69,20 @@ const IF_NONE_RAN =
 const forRenewed = (certFile: string): string =>
   `Copy ${shellLine(certFile)} to its member, which needs no restart. To move members, see "New addresses" in docs/cluster.md.\n`;
 
+const isLoopback = (host: string): boolean => /^(?:localhost|::1|127\.[\d.]+)$/.test(host);
+
+/** Whether members at these hosts need different ports. */
+function shareSockets(one: string, other: string): boolean {
+  if (one === other) return true;
+  // Only members on the same machine can dial one on loopback.
+  if (!isLoopback(one) && !isLoopback(other)) return false;
+  const loopbackOf = (host: string): string[] => {
+    if (host === 'localhost') return ['127.0.0.1', '::1'];
+    return isLoopback(host) ? [host] : ['127.0.0.1'];
+  };
+  return loopbackOf(one).some((address) => loopbackOf(other).includes(address));
+}
+
 function placesOf(holders: readonly Holder[]): Place[] {
   const places: Place[] = [];
   for (const { name, hosts, port = PEER_PORT } of holders) {
@@ -77,7 +91,7 @@ function placesOf(holders: readonly Holder[]): Place[] {
     // A pasted URL may also be one for clients: 2379, 12379, 22379.
     let peerPort = port % 10_000 === CLIENT_PORT ? port + 1 : port;
     const isTaken = (other: Place): boolean =>
-      other.host === host && Math.abs(other.peerPort - peerPort) < 2;
+      shareSockets(other.host, host) && Math.abs(other.peerPort - peerPort) < 2;
     while (places.some(isTaken)) peerPort += PORT_STEP;
     places.push({ name, host, peerPort });
   }

@@ -7,6 +7,7 @@
  *
  * 1. A key comes before its certificate. If a run is killed between them, the next one uses that key.
  * 2. A certificate is replaced only by one for the same key, so a member never finds a mismatched pair.
+ * 3. What other tools have made stays as it is. Their CA is used if it is in the directory itself.
  */
 import {
   createPublicKey,
@@ -14,15 +15,26 @@ import {
   type KeyObject,
   type X509Certificate,
 } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync, statSync } from 'node:fs';
+import { basename, join, parse, resolve } from 'node:path';
 import { goQuote } from '../../base/go/text.js';
 import { invariant } from '../../base/invariant.js';
 import { shellLine } from '../../base/shell-line.js';
 import { readCaFile, readKeyPair, readPrivateKey } from '../../transport/index.js';
-import { Ca, endOf, hostsOf, subjectOf, type Term } from './ca.js';
-import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
-import type { Write } from './writes.js';
+import {
+  Ca,
+  daysAfter,
+  endOf,
+  hostsOf,
+  isSameCa,
+  type Predecessor,
+  subjectOf,
+  type Term,
+} from './ca.js';
+import { caFilesIn, certificatesIn, checkDirectory, filesOf, isPresent, namesIn } from './files.js';
+import { type Holder, itemsOf, MEMBER_COMMON_NAME } from './holders.js';
+import { caCopyFor, warningsOfCreation, warningsOfRenewal } from './neighbours.js';
+import { reasonOf, type Write } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
 /** Commands on a member's own machine connect through these addresses. */
@@ -36,51 +48,46 @@ export interface Outcome {
   readonly certificate: X509Certificate;
 }
 
-/** The files of a member or client. They have the names of a Kubernetes Secret for TLS. */
-export const filesOf = (directory: string, name: string) => ({
-  caFile: join(directory, name, 'ca.crt'),
-  certFile: join(directory, name, 'tls.crt'),
-  keyFile: join(directory, name, 'tls.key'),
-});
-
 /** The methods throw an Error with advice if the files do not allow what is asked. */
 export class Plan {
   readonly writes: Write[] = [];
   readonly outcomes: Outcome[] = [];
-  readonly warnings: string[] = [];
+  readonly warnings = new Set<string>();
+  readonly caKeyFile: string;
   readonly #directory: string;
   readonly #caFile: string;
-  readonly #caKeyFile: string;
   readonly #term: Term;
   readonly #program: string;
 
   /** `program` is how advice names kvorum. */
   constructor(directory: string, term: Term, program: string) {
+    checkDirectory(directory);
+    const { certFile, keyFile } = caFilesIn(directory);
     this.#program = program;
     this.#directory = directory;
-    this.#caFile = join(directory, 'ca.crt');
-    this.#caKeyFile = join(directory, 'ca.key');
+    this.#caFile = certFile;
+    this.caKeyFile = keyFile;
     this.#term = term;
-    checkDirectory(directory);
   }
 
   /** Makes what is missing. A member that has a certificate keeps its addresses, and gets the new ones. */
   create(holders: readonly Holder[]): void {
-    const ca = existsSync(this.#caFile) ? this.#readCa() : this.#createCa();
-    this.#checkEnd(ca);
+    const isNew = !isPresent(this.#caFile);
+    const ca = isNew ? this.#createCa() : this.#readCa();
+    this.#checkExpired(ca);
     for (const holder of holders) {
       const { certFile, keyFile } = filesOf(this.#directory, holder.name);
       checkDirectory(join(this.#directory, holder.name));
       const hosts = holder.kind === 'member' ? [...holder.hosts, ...LOOPBACK] : [];
-      if (!existsSync(certFile)) {
-        this.#issue(ca, 'Created', { ...holder, hosts }, createPublicKey(this.#key(keyFile)));
+      if (!isPresent(certFile)) {
+        this.#issue(ca, { ...holder, hosts }, createPublicKey(this.#key(keyFile)));
         continue;
       }
       const { known, certificate } = this.#readIssued(ca, holder.name);
       if (known.kind !== holder.kind) {
         throw new Error(`${certFile} is for ${KINDS[known.kind]}: choose another name`);
       }
-      if (!existsSync(keyFile)) {
+      if (!isPresent(keyFile)) {
         throw new Error(
           `${keyFile} is missing: put it back, or delete ${certFile} to get a new key`,
         );
@@ -89,33 +96,31 @@ export class Plan {
       const isUsable =
         hosts.every((host) => known.hosts.includes(host)) && endOf(certificate) > this.#term.unixMs;
       if (isUsable) this.#keep(ca, holder.name, certificate);
-      else {
-        const all = [...known.hosts, ...hosts];
-        this.#issue(ca, 'Renewed', { ...holder, hosts: all }, certificate.publicKey);
-      }
+      else this.#issueAgain(ca, { ...holder, hosts }, certificate);
     }
+    const hasMember = holders.some(({ kind }) => kind === 'member');
+    this.#warn(warningsOfCreation(this.#directory, ca, { isNew, hasMember }));
   }
 
   /** Renews these certificates, or all if none is named. It needs no key but the CA's. */
-  renew(names: readonly string[], renewsCa: boolean): void {
-    if (!existsSync(this.#caFile)) {
+  renew(words: readonly string[], renewsCa: boolean): void {
+    if (!isPresent(this.#caFile)) {
       throw new Error(`${this.#caFile} does not exist: --dir names the directory of the CA`);
     }
     const issued = this.#issuedNames();
-    for (const name of names) {
-      if (issued.includes(name)) continue;
-      const known = issued.length === 0 ? '' : `, only for ${issued.join(', ')}`;
-      throw new Error(`${this.#directory} has no certificate for ${goQuote(name)}${known}`);
-    }
-    if (issued.length === 0 && !renewsCa) {
-      throw new Error(`${this.#directory} has no certificate of \`kvorum certs create\``);
-    }
+    const names = words.flatMap(itemsOf).map((word) => this.#nameIn(word, issued));
     const ca = renewsCa ? this.#renewCa() : this.#readCa();
-    this.#checkEnd(ca);
+    const left = names.length === 0 ? warningsOfRenewal(this.#directory, ca) : [];
+    if (issued.length === 0 && !renewsCa) {
+      const none = `${this.#directory} has no certificate of \`kvorum certs create\``;
+      throw new Error([none, ...left].join('; '));
+    }
+    this.#checkExpired(ca);
     for (const name of names.length === 0 ? issued : new Set(names)) {
       const { known, certificate } = this.#readIssued(ca, name);
-      this.#issue(ca, 'Renewed', known, certificate.publicKey);
+      this.#issueAgain(ca, known, certificate);
     }
+    this.#warn(left);
   }
 
   /** The members that had a certificate before this run. */
@@ -125,11 +130,37 @@ export class Plan {
     );
   }
 
+  /** A name, or the path of its directory or certificate, as a shell completes it. */
+  #nameIn(word: string, issued: readonly string[]): string {
+    const pathsOf = (name: string): string[] =>
+      ['.', this.#directory].flatMap((at) => [resolve(at, name), resolve(at, name, 'tls.crt')]);
+    const name = issued.includes(word)
+      ? word
+      : issued.find((each) => pathsOf(each).includes(resolve(word)));
+    if (name !== undefined) return name;
+    const other = certificatesIn(this.#directory).find(
+      ({ path }) => parse(path).name === parse(word).name,
+    );
+    if (other?.path === this.#caFile) throw new Error(`${other.path} is the CA, which --ca renews`);
+    if (other) throw new Error(`${other.path} was made by another tool: renew it with that`);
+    const known = issued.length === 0 ? '' : `, only for ${issued.join(', ')}`;
+    throw new Error(`${this.#directory} has no certificate for ${goQuote(word)}${known}`);
+  }
+
   #issuedNames(): string[] {
-    if (!existsSync(this.#directory)) return [];
-    return readdirSync(this.#directory)
-      .filter((name) => existsSync(filesOf(this.#directory, name).certFile))
-      .sort();
+    return namesIn(this.#directory).filter((name) => {
+      try {
+        return isPresent(filesOf(this.#directory, name).certFile);
+      } catch (error) {
+        const path = join(this.#directory, name);
+        if (name !== 'lost+found') this.#warn([`${path} is left out: ${reasonOf(error)}`]);
+        return false;
+      }
+    });
+  }
+
+  #warn(warnings: readonly string[]): void {
+    for (const warning of warnings) this.warnings.add(warning);
   }
 
   #certificateOf(name: string): X509Certificate {
@@ -156,10 +187,10 @@ export class Plan {
   }
 
   #readCa(): Ca {
-    if (!existsSync(this.#caKeyFile)) {
-      throw new Error(`${this.#caKeyFile} is missing: run this where the CA's key is kept`);
+    if (!isPresent(this.caKeyFile)) {
+      throw new Error(`${this.caKeyFile} is missing: run this where the CA's key is kept`);
     }
-    return Ca.read(this.#caFile, this.#caKeyFile, this.#term);
+    return Ca.read(this.#caFile, this.caKeyFile, this.#term);
   }
 
   #createCa(): Ca {
@@ -169,10 +200,15 @@ export class Plan {
         `${this.#directory} has a certificate for ${issued} but no ca.crt: run this where the CA is kept, or choose another --dir for a new CA`,
       );
     }
+    if (basename(this.#caFile) !== 'ca.crt') {
+      throw new Error(
+        `${this.#directory} has the key of a CA, but ${this.#caFile} is missing: put it back, or choose another --dir for a new CA`,
+      );
+    }
     // Keeps the keys out of commits and npm packages.
-    if (!existsSync(this.#directory)) this.#write(join(this.#directory, '.gitignore'), '*\n');
-    const ca = Ca.create(this.#key(this.#caKeyFile), this.#term);
-    this.#record('Created', this.#caFile, ca.certificate, ca.text);
+    if (!isPresent(this.#directory)) this.#write(join(this.#directory, '.gitignore'), '*\n');
+    const ca = Ca.create(this.#key(this.caKeyFile), this.#term);
+    this.#record('Created', this.#caFile, ca.certificate, ca.all);
     return ca;
   }
 
@@ -181,57 +217,97 @@ export class Plan {
     if (!old.isSelfSigned)
       throw new Error(`only the CA that has signed ${this.#caFile} can renew it`);
     const ca = old.renewed();
-    this.#record('Renewed', this.#caFile, ca.certificate, ca.text);
+    this.#record('Renewed', this.#caFile, ca.certificate, ca.all);
     return ca;
   }
 
-  #checkEnd(ca: Ca): void {
-    if (!ca.endsEarly) return;
+  #checkExpired(ca: Ca): void {
     const endMs = endOf(ca.certificate);
+    if (endMs > this.#term.unixMs) return;
+    throw new Error(`the CA expired on ${dayOf(endMs)}. ${this.#adviceOn(ca)}`);
+  }
+
+  #checkEnd(ca: Ca, predecessor?: Predecessor): void {
+    if (!ca.endsEarly(predecessor)) return;
+    const day = dayOf(endOf(ca.certificate));
+    this.#warn([
+      `the CA expires on ${day}, and no certificate lasts longer. ${this.#adviceOn(ca)}`,
+    ]);
+  }
+
+  #adviceOn(ca: Ca): string {
     const where = this.#directory === DEFAULT_DIRECTORY ? [] : [`--dir=${this.#directory}`];
-    const advice = ca.isSelfSigned
+    return ca.isSelfSigned
       ? `Renew it with \`${this.#program} ${shellLine('certs', 'renew', '--ca', ...where)}\``
       : 'Have it renewed by the CA that has signed it';
-    if (endMs <= this.#term.unixMs) throw new Error(`the CA expired on ${dayOf(endMs)}. ${advice}`);
-    this.warnings.push(
-      `the CA expires on ${dayOf(endMs)}, and no certificate lasts longer. ${advice}`,
-    );
   }
 
   /** The key in this file, or a new one. */
   #key(path: string): KeyObject {
-    if (existsSync(path)) return readPrivateKey(path);
+    if (isPresent(path)) {
+      if (statSync(path).size === 0)
+        throw new Error(`${path} is empty: delete it to get a new key`);
+      return readPrivateKey(path);
+    }
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
     const text = String(privateKey.export({ format: 'pem', type: 'pkcs8' }));
     this.writes.push({ path, text, isKey: true });
     return privateKey;
   }
 
-  #issue(ca: Ca, action: Outcome['action'], holder: Holder, publicKey: KeyObject): void {
-    const { caFile, certFile } = filesOf(this.#directory, holder.name);
-    const certificate = ca.issue({ ...holder, hosts: [...new Set(holder.hosts)] }, publicKey);
-    this.#write(caFile, ca.text);
-    this.#record(action, certFile, certificate, certificate.toString());
+  #issue(ca: Ca, holder: Holder, publicKey: KeyObject): void {
+    this.#checkEnd(ca);
+    const certificate = ca.issue(holder, publicKey);
+    this.#copyCa(ca, holder.name);
+    this.#record('Created', filesOf(this.#directory, holder.name).certFile, certificate);
+  }
+
+  #issueAgain(ca: Ca, holder: Holder, old: X509Certificate): void {
+    const { certFile } = filesOf(this.#directory, holder.name);
+    // The files still have the CA's dates from before this run.
+    const beside = certificatesIn(join(this.#directory, holder.name)).map(
+      (each) => each.certificate,
+    );
+    const cas = [...readCaFile(this.#caFile), ...beside.filter((each) => ca.includes(each))];
+    const predecessor = { certificate: old, days: daysAfter(old, cas) };
+    this.#checkEnd(ca, predecessor);
+    const certificate = ca.issue(holder, old.publicKey, predecessor);
+    this.#copyCa(ca, holder.name);
+    // Clients that trust only a root need the issuers that somebody has appended.
+    const issuers = readCaFile(certFile)
+      .slice(1)
+      .map((issuer) => ca.all.find((each) => isSameCa(each, issuer)) ?? issuer);
+    this.#record('Renewed', certFile, certificate, [certificate, ...issuers]);
   }
 
   #keep(ca: Ca, name: string, certificate: X509Certificate): void {
-    const { caFile, certFile } = filesOf(this.#directory, name);
-    this.#write(caFile, ca.text);
-    this.outcomes.push({ action: 'Kept', path: certFile, certificate });
+    this.#checkEnd(ca);
+    this.#copyCa(ca, name);
+    this.outcomes.push({
+      action: 'Kept',
+      path: filesOf(this.#directory, name).certFile,
+      certificate,
+    });
+  }
+
+  #copyCa(ca: Ca, name: string): void {
+    const { certificates, warnings } = caCopyFor(this.#directory, name, ca);
+    this.#write(filesOf(this.#directory, name).caFile, certificates.join(''));
+    this.#warn(warnings);
   }
 
   #record(
     action: Outcome['action'],
     path: string,
     certificate: X509Certificate,
-    text: string,
+    content = [certificate],
   ): void {
-    this.#write(path, text);
+    this.#write(path, content.join(''));
     this.outcomes.push({ action, path, certificate });
   }
 
   #write(path: string, text: string): void {
-    const old = existsSync(path) ? readFileSync(path, 'latin1') : '';
+    const old = isPresent(path) ? readFileSync(path, 'latin1') : '';
     if (old.includes('PRIVATE KEY-----')) {
       throw new Error(
         `${path} also holds a key, which would be lost: move that to a file of its own`,
@@ -242,9 +318,3 @@ export class Plan {
 }
 
 export const dayOf = (unixMs: number): string => new Date(unixMs).toISOString().slice(0, 10);
-
-function checkDirectory(path: string): void {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false) {
-    throw new Error(`${path} is not a directory`);
-  }
-}

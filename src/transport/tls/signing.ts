@@ -27,6 +27,8 @@ export interface CertificateRequest extends Validity {
   readonly extendedUsages: readonly ('serverAuth' | 'clientAuth')[];
   /** IP addresses and DNS names. */
   readonly hosts: readonly string[];
+  /** The certificate that this one replaces. Its usages and other extensions stay, and `hosts` add to its names. */
+  readonly predecessor?: X509Certificate | undefined;
 }
 
 const ATTRIBUTES = { O: '2.5.4.10', OU: '2.5.4.11', CN: '2.5.4.3' } as const;
@@ -151,6 +153,9 @@ function extensionsOf(
     const extnValue = new OctetString(AsnConvert.serialize(value));
     extensions.push(new x509.Extension({ extnID, critical, extnValue }));
   };
+  const inherited = request.predecessor
+    ? [...(contentOf(request.predecessor).extensions ?? [])]
+    : [];
   const flags = request.keyUsages.reduce((all, usage) => all | x509.KeyUsageFlags[usage], 0);
   add(x509.id_ce_keyUsage, true, new x509.KeyUsage(flags));
   const usages = request.extendedUsages.map((usage) => x509[`id_kp_${usage}`]);
@@ -172,10 +177,23 @@ function extensionsOf(
     );
   }
 
-  const names = request.hosts.map(
-    (host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
-  );
+  const oldNames = inherited.find(({ extnID }) => extnID === x509.id_ce_subjectAltName);
+  const names = [
+    ...(oldNames ? AsnConvert.parse(oldNames.extnValue, x509.SubjectAlternativeName) : []),
+    ...request.hosts.map(
+      (host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
+    ),
+  ];
   if (names.length > 0)
     add(x509.id_ce_subjectAltName, false, new x509.SubjectAlternativeName(names));
-  return extensions;
+  if (request.predecessor === undefined) return extensions;
+  const renewed = [
+    x509.id_ce_basicConstraints,
+    x509.id_ce_authorityKeyIdentifier,
+    x509.id_ce_subjectAltName,
+  ];
+  return [
+    ...inherited.filter(({ extnID }) => !renewed.includes(extnID)),
+    ...extensions.filter(({ extnID }) => renewed.includes(extnID)),
+  ];
 }

@@ -125,12 +125,13 @@ test('bad input is refused before anything is written', async (t) => {
     [/name a member/, '--days=1'],
     [/is not NAME=ADDRESS/, 'root', '10.0.0.1', 'm1=a b'],
     [/invalid name/, '../m=a', 'a/b=a', '.=a', '..=a', '=a', 'a\\b=a', `${'n'.repeat(65)}=a`],
-    [/invalid name/, '--client=', '--client=a,', '--client=-a', '--client=a:b'],
+    [/invalid name/, '--client=', '--client=,', '--client=-a', '--client=a:', 'a:b=c'],
     [/invalid name "\\x1b\[2J"/, '--client=\x1b[2J'],
     [/that of the CA's file/, 'ca.key=a', '--client=CA.crt'],
     [/given twice/, 'm1=a --client=m1', 'm1=a M1=b'],
     [/could join as a member/, '--client=kvorum-member'],
-    [/invalid address/, 'm=', 'm=a,', 'm=10.0.0.256', 'm=10.0.1', 'm=010.0.0.1', 'm=10.0.0.0/24'],
+    [/has no address/, 'm=', 'm=,a'],
+    [/invalid address/, 'm=10.0.0.256', 'm=10.0.1', 'm=010.0.0.1', 'm=10.0.0.0/24'],
     [
       /invalid address/,
       'm=fe80::1%eth0',
@@ -209,7 +210,7 @@ test('of two runs at once, the later does not overwrite a key', async (t) => {
   const [first, second] = [planAt(certs, 0), planAt(certs, 0)];
   await writeAll(first.writes);
   const before = certs.contents();
-  await assert.rejects(writeAll(second.writes), /EEXIST/);
+  await assert.rejects(writeAll(second.writes), /another run has just made it/);
   assert.deepEqual(certs.contents(), before);
 });
 
