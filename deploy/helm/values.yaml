@@ -126,8 +126,11 @@ livenessProbe: {}
 readinessProbe: {}
 # An update waits so long after a pod is ready, which it is when the other members have found its address.
 minReadySeconds: 10
+# An update is refused if its restarts would lose the quorum. The refusal names a value that allows
+# this one update; true allows all.
+allowQuorumLoss: false
 
-# The hook that runs before a change of members.
+# The hook that runs before a change of members, a rollback, or an upgrade while a pod is not ready.
 resizeJob:
   podAnnotations: {}
   # By default, 100m of CPU and 256Mi.

@@ -25,6 +25,18 @@ export const RESIZE: Command<never> = {
   run: async () => {},
 };
 
+/**
+ * The Helm chart's hook gets checksums of the pods' present and next template. They are variables,
+ * because the chart may run an earlier image, which would refuse a new flag.
+ */
+function updateOf(environment: Environment): { advice: string } | undefined {
+  const { KVORUM_NEXT_PODS: next, KVORUM_PRESENT_PODS: present } = environment;
+  if (!next || next === present) return undefined;
+  return {
+    advice: `Wait until the pods are ready. To go on anyway, upgrade with \`--set ${environment.KVORUM_ALLOWING_VALUE}\`, or roll back with \`--no-hooks\``,
+  };
+}
+
 /** `kvorum resize`; returns the exit code. */
 export async function runResize(
   argv: readonly string[],
@@ -43,7 +55,7 @@ export async function runResize(
       writeSync(2, USAGE);
       return 2;
     }
-    const problems = await resize(request.config, size);
+    const problems = await resize(request.config, size, updateOf(environment));
     if (problems.length === 0) writeOutput(`The cluster is prepared for --cluster-size=${size}\n`);
     else
       writeSync(2, `The size stays ${size}, but no member confirms it: ${problems.join('; ')}\n`);

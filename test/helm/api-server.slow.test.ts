@@ -96,6 +96,45 @@ test('a real API server', async (t) => {
     await assertInstalls('plain', { image: { ...IMAGE.image, tag: '2' }, backup });
   });
 
+  await t.test('refuses an update whose restarts would lose the quorum', async () => {
+    /** Plays the controller and the kubelet; `+` is a pod that is ready. */
+    const setPods = async (states: string): Promise<void> => {
+      for (const [number, state] of [...states].entries()) {
+        const name = `plain-kvorum-${number}`;
+        const { spec } = (await client.get<StatefulSet>(`${STATEFUL_SETS}/plain-kvorum`)).spec
+          .template;
+        const volumes = [...(spec.volumes ?? []), { name: 'data', emptyDir: {} }];
+        await client.send('POST', `${NAMESPACE}/pods`, {
+          metadata: { name },
+          spec: { ...spec, volumes },
+        });
+        const conditions = [{ type: 'Ready', status: state === '+' ? 'True' : 'False' }];
+        await client.call('PATCH', `${NAMESPACE}/pods/${name}/status`, { status: { conditions } });
+      }
+    };
+    const update = (count: number) => ({ podAnnotations: { update: `${count}` } });
+    await setPods('-++');
+    const { stderr } = await install('plain', update(1));
+    assert.match(stderr, /plain-kvorum-2 would restart while plain-kvorum-0 is not ready/);
+    const [, advice = ''] = /`(--set [^`]*)`/.exec(stderr) ?? [];
+    const words = ['upgrade', '--no-hooks', 'plain', CHART];
+    const allowed = await helm(
+      t,
+      [...words, ...advice.split(' ')],
+      { ...IMAGE, ...update(1) },
+      kubeconfigFile,
+    );
+    assert.equal(allowed.exitCode, 0, allowed.stderr);
+    const next = await helm(t, [...words, '--reuse-values'], update(2), kubeconfigFile);
+    assert.match(next.stderr, /would lose the quorum/);
+    await assertInstalls('plain', { ...update(1), service: { annotations: { restarts: 'none' } } });
+    // The broken pod comes first; the quorum is lost already; all are ready.
+    for (const [count, states] of ['++-', '--+', '+++'].entries()) {
+      await setPods(states);
+      await assertInstalls('plain', update(2 + count));
+    }
+  });
+
   await t.test('changes only the replicas with the size', async () => {
     const specOf = async () => (await client.get<StatefulSet>(`${STATEFUL_SETS}/one-kvorum`)).spec;
     const before = await specOf();

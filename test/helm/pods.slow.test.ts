@@ -244,4 +244,17 @@ test('a release grows, shrinks, and grows again on its old volumes', async (t) =
       assert.deepEqual((await stateOf(pod)).keys, keys);
     }
   }
+
+  await t.test('and its hook refuses to restart the pods while the first is down', async () => {
+    const same = { members: 3, initialMembers: 1 };
+    const update = { ...same, podAnnotations: { a: 'b' } };
+    assert.equal((await first.hookFor(t, update)).exitCode, 0);
+    await first.kill();
+    const { exitCode, stderr } = await first.hookFor(t, update);
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /db-kvorum-2 would restart while db-kvorum-0 does not answer/);
+    const [, allowQuorumLoss] = /`--set allowQuorumLoss=(\w+)`/.exec(stderr) ?? [];
+    for (const values of [same, { ...update, allowQuorumLoss }])
+      assert.equal((await first.hookFor(t, values)).exitCode, 0);
+  });
 });

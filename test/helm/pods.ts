@@ -32,6 +32,7 @@ interface Surroundings {
   readonly statefulSet: StatefulSet;
   /** What the ConfigMap says. */
   size: string;
+  readonly podChecksum: string;
   readonly values: object;
   readonly pods: Pod[];
   readonly secrets: Secrets;
@@ -127,15 +128,30 @@ export class Pod {
       initialMembers: statefulSet.spec.replicas,
     });
     assert.deepEqual(find('StatefulSet').spec, { ...statefulSet.spec, replicas: members });
-    const { command, args }: Container = find('Job').spec.template.spec.containers[0];
-    const argv = [NAMES, programOf(command[0] ?? ''), ...args.map((arg) => this.#substitute(arg))];
-    const environment = { ETCD_CLUSTER_SIZE: this.#surroundings.size };
-    const result = await runCommand(process.execPath, argv, { environment, timeoutMs: 120_000 });
+    const result = await this.#runHook(find('Job').spec.template.spec.containers[0]);
     if (result.exitCode !== 0) return result;
     this.#surroundings.size = find('ConfigMap').data.members;
     await Promise.all(pods.splice(members).map((pod) => pod.kill()));
     while (pods.length < members) pods.push(new Pod(pods.length, this.#surroundings));
     return result;
+  }
+
+  /** Runs the hook of an upgrade or a rollback to these values. */
+  async hookFor(cleanup: Cleanup, changed: object): Promise<CommandResult> {
+    const { find } = await render(cleanup, { ...this.#surroundings.values, ...changed });
+    return await this.#runHook(find('Job').spec.template.spec.containers[0]);
+  }
+
+  #runHook({ command, args, env }: Container): Promise<CommandResult> {
+    const { size, podChecksum } = this.#surroundings;
+    const configMap: Record<string, string> = { members: size, pods: podChecksum };
+    const variables = env.map(({ name, value, valueFrom }) => [
+      name,
+      value ?? configMap[valueFrom?.configMapKeyRef?.key ?? ''] ?? assert.fail(name),
+    ]);
+    const argv = [NAMES, programOf(command[0] ?? ''), ...args.map((arg) => this.#substitute(arg))];
+    const environment = Object.fromEntries(variables);
+    return runCommand(process.execPath, argv, { environment, timeoutMs: 120_000 });
   }
 
   #environment(): Record<string, string> {
@@ -193,10 +209,11 @@ export async function podsOf(cleanup: Cleanup, values: object, secrets: Secrets 
   const free = await freePorts(names.length);
   const ports = new Map(names.map((name, index) => [name, free[index] ?? 0]));
   const pods: Pod[] = [];
-  const size = find('ConfigMap').data.members;
+  const { members: size, pods: podChecksum } = find('ConfigMap').data;
   const surroundings = {
     statefulSet,
     size,
+    podChecksum,
     values,
     pods,
     secrets,

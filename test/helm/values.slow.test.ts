@@ -149,6 +149,13 @@ test('a parent chart', async (t) => {
     }
   });
 
+  await t.test('is told to allow the loss of a quorum below the alias', () => {
+    assert.deepEqual(JSON.stringify(objects).match(/(?<=")[\w.]+(?=allowQuorumLoss=p)/g), [
+      'one.',
+      'two.',
+    ]);
+  });
+
   await t.test('cannot give two clusters one name', async () => {
     const { stderr } = await helm(t, ['template', 'db', parent], { one: IMAGE, two: IMAGE });
     assert.match(stderr, /have the name db-kvorum: set nameOverride/);

@@ -24,6 +24,7 @@
 {{- include "kvorum.checkEffects" . -}}
 {{- include "kvorum.checkExtras" . -}}
 {{- include "kvorum.checkInstalled" . -}}
+{{- include "kvorum.checkRestart" . -}}
 {{- end -}}
 
 {{- define "kvorum.checkBackup" -}}

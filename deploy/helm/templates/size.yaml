@@ -8,6 +8,7 @@ kind: ConfigMap
 data:
   members: {{ .Values.members | quote }}
   initialMembers: {{ include "kvorum.initialMembers" . | quote }}
+  pods: {{ include "kvorum.podChecksum" . | quote }}
 {{- if include "kvorum.imageResizes" . }}
 {{- /* With the same size, the hook lets members return whom a failed upgrade has removed. */}}
 {{- $installed := include "kvorum.installed" . | fromYaml }}
@@ -20,7 +21,7 @@ data:
   "helm.sh/hook-output-log-policy" "hook-failed"
 }}
 ---
-# Members leave before their pods do. If this fails, Helm changes nothing.
+# Members leave before their pods do, and no pod restarts if that loses the quorum. If this fails, Helm changes nothing.
 apiVersion: batch/v1
 kind: Job
 {{ include "kvorum.metadata" (dict "root" . "suffix" "-resize" "annotations" $hook) }}
@@ -60,6 +61,19 @@ spec:
                   name: {{ $name }}-size
                   key: members
                   optional: true
+            {{- if include "kvorum.guardsQuorum" . }}
+            - name: KVORUM_ALLOWING_VALUE
+              value: {{ include "kvorum.allowingValue" . | quote }}
+            # The pods restart if these two differ.
+            - name: KVORUM_NEXT_PODS
+              value: {{ include "kvorum.podChecksum" . | quote }}
+            - name: KVORUM_PRESENT_PODS
+              valueFrom:
+                configMapKeyRef:
+                  name: {{ $name }}-size
+                  key: pods
+                  optional: true
+            {{- end }}
           resources:
             {{- .Values.resizeJob.resources | default (fromYaml "{requests: {cpu: 100m}, limits: {cpu: 1, memory: 256Mi}}") | toYaml | nindent 12 }}
           securityContext:
