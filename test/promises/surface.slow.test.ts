@@ -10,7 +10,8 @@ test('the public surface only grows', async (t) => {
 
   await t.test('all that was offered is still there', () => {
     const gone = [...promised].filter((line) => !current.has(line));
-    const advice = 'Programs rely on these. Bring them back; the list never loses a line:';
+    const advice =
+      'Programs rely on these. Bring them back, and put a new column last; the list never loses a line:';
     assert.ok(gone.length === 0, [advice, ...gone].join('\n'));
   });
 

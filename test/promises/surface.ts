@@ -13,6 +13,8 @@ import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { programAt } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
+import { columnLines } from './columns.js';
 import { listExports } from './exports.js';
 import { packageRoot } from './project.js';
 
@@ -158,13 +160,14 @@ export function textsIn(directory: string, ending: string): string[] {
     .map((name) => readFileSync(join(path, name), 'utf8'));
 }
 
-/** Routes and metrics of a member that has everything switched on. */
+/** Routes, metrics and tables of a member that has everything switched on. */
 async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Promise<string[]> {
   const [pagePort] = await freePorts(1);
   const pageUrl = `http://127.0.0.1:${pagePort}`;
+  const backupUrl = pathToFileURL(temporaryDirectory(cleanup)).href;
   const flags = [
     ...['--metrics=extensive', '--enable-pprof', `--listen-ui-urls=${pageUrl}`],
-    `--backup-url=${pathToFileURL(temporaryDirectory(cleanup))}`,
+    `--backup-url=${backupUrl}`,
     `--witness-url=${pathToFileURL(temporaryDirectory(cleanup))}`,
   ].filter((flag) => serverFlags.includes(`flag etcd ${flag.split('=')[0]}`));
   const program = programAt(join(packageRoot, 'bin', 'etcd'));
@@ -181,7 +184,32 @@ async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Pro
     ...(await answeredPaths('peer', member.peerUrl, paths)),
     ...(hasPage ? await answeredPaths('page', pageUrl, ['/', '/ui', '/metrics']) : []),
   ];
-  return [...metrics, ...routes, ...(await answeredMethods(cleanup, member.clientAddress))];
+  const methods = await answeredMethods(cleanup, member.clientAddress);
+  return [...metrics, ...routes, ...methods, ...(await listColumns(member.clientUrl, backupUrl))];
+}
+
+async function listColumns(clientUrl: string, backupUrl: string): Promise<string[]> {
+  const endpoint = `--endpoints=${clientUrl}`;
+  const commands = {
+    'kvorum status': endpoint,
+    'etcdctl usage': endpoint,
+    'etcdutl backup list': backupUrl,
+  };
+  const offered = (await helpPages()).map(({ command }) => command);
+  const lines: string[] = [];
+  for (const [name, argument] of Object.entries(commands)) {
+    if (!offered.includes(name)) continue;
+    for (const command of [name, `${name} -w table`]) {
+      let output: string | undefined;
+      // The first backup takes a moment.
+      await waitUntil(command, async () => {
+        output = await outputOf(`${command} ${argument}`);
+        return output !== undefined;
+      });
+      lines.push(...columnLines(command, output ?? ''));
+    }
+  }
+  return lines;
 }
 
 /** Whatever may be a route: the member's answers decide. */
