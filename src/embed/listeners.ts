@@ -24,7 +24,7 @@ import {
   createPortlessServer,
   type HttpService,
 } from './http-servers.js';
-import { peerHandlerOf } from './peer-handler.js';
+import { type ConfiguredFacts, peerHandlerOf } from './peer-handler.js';
 
 /** The servers that handle the connections of some listeners. */
 interface Answerers {
@@ -180,8 +180,8 @@ export class Listeners {
   }
 
   /** Serves other members. */
-  servePeers(server: GuardedServer, uiUrls: readonly string[]): void {
-    const handler = peerHandlerOf(server, (socket) => this.#limit?.keep(socket), uiUrls);
+  servePeers(server: GuardedServer, configured: ConfiguredFacts): void {
+    const handler = peerHandlerOf(server, (socket) => this.#limit?.keep(socket), configured);
     const http1 = createPortlessServer(PEER_SERVER_OPTIONS, handler);
     this.#serve({
       http1,

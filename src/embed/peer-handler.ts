@@ -6,11 +6,14 @@ import type { MemberFacts } from '../peer/index.js';
 import type { GuardedServer } from '../start/index.js';
 import { DATA_FORMAT } from '../storage/backend/index.js';
 
+/** What a member reports of its configuration. */
+export type ConfiguredFacts = Pick<MemberFacts, 'uiUrls' | 'settings'>;
+
 /** Handles requests of other members. `onStream` gets the connections on which they receive messages. */
 export function peerHandlerOf(
   server: GuardedServer,
   onStream: (socket: Socket) => void = () => {},
-  uiUrls: readonly string[] = [],
+  configured: ConfiguredFacts = { uiUrls: [], settings: {} },
 ): RequestListener {
   return createPeerHandler(server, {
     raft(request, response) {
@@ -24,7 +27,7 @@ export function peerHandlerOf(
       await server.promotionAccess.check(id, token);
       return await server.membershipChanges.promoteLocally(id);
     },
-    facts: () => factsOf(server, uiUrls),
+    facts: () => factsOf(server, configured),
     standing: (question) => server.timelineGuard.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),
@@ -39,7 +42,7 @@ export function peerHandlerOf(
   });
 }
 
-function factsOf(server: GuardedServer, uiUrls: readonly string[]): MemberFacts {
+function factsOf(server: GuardedServer, configured: ConfiguredFacts): MemberFacts {
   const { options, appliedIndex } = server;
   const { isReadable, revision, compactedRevision } = server.store;
   return {
@@ -57,6 +60,6 @@ function factsOf(server: GuardedServer, uiUrls: readonly string[]): MemberFacts 
       activeSinceMs === undefined ? [] : [id],
     ),
     promoting: server.promotionForwarder.learnerIds,
-    uiUrls,
+    ...configured,
   };
 }

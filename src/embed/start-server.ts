@@ -23,6 +23,7 @@ import { firstStartDependencies } from './first-start.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { httpOptions, serverOptions } from './server-options.js';
+import { sharedSettingsOf } from './shared-settings.js';
 import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
 import { type Surroundings, surroundingsOf } from './surroundings.js';
 import { connectTls, tlsOptions } from './tls.js';
@@ -187,7 +188,8 @@ async function serve(
   stopped.catch(() => {});
   // 4. Serve other members and take part: this member needs them to become ready.
   const uiUrls = sockets.webUi.served.filter(({ isUnix }) => !isUnix).map(servedUrl);
-  sockets.peers.servePeers(server, uiUrls);
+  const configured = { uiUrls, settings: sharedSettingsOf(config) };
+  sockets.peers.servePeers(server, configured);
   await server.start();
   // 5. Start backups, findings, probes and the web UI, which work without a quorum.
   const backup = storage && startBackup(storage, config, { server, clock, logger });
@@ -195,7 +197,7 @@ async function serve(
   const findings = new Findings({
     server,
     backup,
-    uiUrls,
+    ...configured,
     ...surroundings,
     logger: logger.child('findings'),
   });

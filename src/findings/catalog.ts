@@ -191,6 +191,18 @@ export const CATALOG = {
     'A port is not protected',
     'Use TLS and authentication on it: docs/security.md.',
   ),
+  backup_differs: notice(
+    "The members disagree about the backup, so it may end or break with a member's loss",
+    'Restart one member after the other with the same --backup-… flags: docs/backup.md, "Set up".',
+  ),
+  settings_differ: notice(
+    'The members disagree about a setting that should be equal',
+    'Restart those that differ with the same flag, one after the other.',
+  ),
+  clocks_differ: notice(
+    "The members' clocks differ",
+    'Synchronize the clocks, for example with NTP. Certificates, JWT tokens, and the times of history and backups depend on them.',
+  ),
   open_to_network: notice(
     'Anybody who reaches this member over the network can read and change all data',
     'Use https with --client-cert-auth and --peer-client-cert-auth: docs/security.md. Or listen only on 127.0.0.1.',

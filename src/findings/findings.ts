@@ -1,8 +1,10 @@
 import type { Logger } from '../base/logger.js';
+import type { SharedSettings } from '../peer/index.js';
 import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
+import { ofClocks } from './clocks.js';
 import { FreeSpace } from './free-space.js';
 import { History } from './history.js';
 import { OwnAddress } from './own-address.js';
@@ -17,6 +19,7 @@ import {
   ofQuotas,
   ofStore,
 } from './rules.js';
+import { Settings } from './settings.js';
 import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
 
 /**
@@ -77,6 +80,8 @@ export interface FindingsDependencies {
   readonly installation?: Sampler;
   /** Where this member's web UI listens. */
   readonly uiUrls?: readonly string[];
+  /** This member's, to compare with those of the others. */
+  readonly settings?: SharedSettings;
 }
 
 /**
@@ -93,7 +98,7 @@ export class Findings {
   #logged: readonly string[] = [];
 
   constructor(dependencies: FindingsDependencies) {
-    const { server, installation, uiUrls = [] } = dependencies;
+    const { server, installation, settings, uiUrls = [] } = dependencies;
     this.#dependencies = dependencies;
     this.#openedMs = server.scope.nowMs();
     this.#releases = new Releases(server, uiUrls);
@@ -103,6 +108,7 @@ export class Findings {
       new OwnAddress(server),
       new History(server),
       this.#releases,
+      ...(settings ? [new Settings(server, settings)] : []),
       ...(installation ? [installation] : []),
     ];
     void server.ready.then(() => {
@@ -133,6 +139,7 @@ export class Findings {
       ...ofQuotas(server),
       ...ofStore(server, server.scope.nowMs() - this.#openedMs),
       ...ofFlags(server),
+      ...ofClocks(server),
       ...ofCertificates(this.certificateEnds(), server.scope.unixMs()),
       ...(backup && ofBackup(backup)),
       ...exposure?.(server.auth.isEnabled),

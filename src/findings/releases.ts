@@ -6,7 +6,7 @@ import { nameOf } from './quorum.js';
 
 const OWN_RELEASE = `kvorum ${KVORUM_VERSION}`;
 /** Behind a proxy, a restart may not show as a new connection. */
-const ASK_AGAIN_MS = 600_000;
+export const ASK_AGAIN_MS = 600_000;
 
 interface Answer {
   readonly release: string;

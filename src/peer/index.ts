@@ -32,6 +32,7 @@ export {
   encodeFacts,
   FACT_VIEWS,
   type MemberFacts,
+  type SharedSettings,
   type StorePosition,
   type WitnessReport,
 } from './member-facts.js';
@@ -50,6 +51,7 @@ export type {
   PeerTransportOptions,
 } from './options.js';
 export type { PeerUrl } from './peer-url.js';
+export type { ClockOffset } from './prober.js';
 export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 export type { Answer } from './request-scope.js';
 export { decodeResizeRequest, type ResizeRequest } from './resize-request.js';

@@ -29,7 +29,11 @@ export interface MemberFacts {
   readonly promoting: readonly bigint[];
   /** The TCP addresses on which its web UI listens, as URLs. */
   readonly uiUrls: readonly string[];
+  readonly settings: SharedSettings;
 }
+
+/** The values of the flags that should be equal on all members; empty if one has no meaning here. */
+export type SharedSettings = Readonly<Record<string, string>>;
 
 /** A member's view of the witness. Safety never depends on it. */
 export interface WitnessReport {
@@ -72,6 +76,8 @@ export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts
   reachable: idList,
   promoting: idList,
   uiUrls: stringList,
+  settings: (json) =>
+    Object.fromEntries([...objectFields(json)].map(([flag, text]) => [flag, like('', text)])),
 };
 
 /** A route that reports one fact. kvorum 0.1 has only these. */
@@ -130,7 +136,7 @@ function idList(json: unknown): bigint[] {
 }
 
 /** Checks that `json` has the type of `example`, and each of its fields too. */
-function like<T extends object | number | boolean>(example: T, json: unknown): T {
+function like<T extends object | number | boolean | string>(example: T, json: unknown): T {
   if (typeof json !== typeof example) throw new PeerRequestError(`not a ${typeof example}`);
   for (const [name, value] of Object.entries(example)) like(value, objectFields(json).get(name));
   return json as T;

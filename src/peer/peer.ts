@@ -5,7 +5,7 @@ import type { OutgoingSnapshot } from './options.js';
 import { type PeerCounters, PeerStatus } from './peer-status.js';
 import { type PeerUrl, UrlPicker } from './peer-url.js';
 import { Pipeline } from './pipeline.js';
-import { Prober } from './prober.js';
+import { type ClockOffset, Prober } from './prober.js';
 import { RequestScope } from './request-scope.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { StreamKind } from './stream-codec.js';
@@ -69,6 +69,10 @@ export class Peer {
   /** The smoothed round-trip time; undefined before the first successful probe. */
   get roundTripMs(): number | undefined {
     return this.#prober.roundTripMs;
+  }
+
+  get clockOffset(): ClockOffset | undefined {
+    return this.#prober.clockOffset;
   }
 
   start(): void {

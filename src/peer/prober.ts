@@ -10,6 +10,12 @@ const MAX_CLOCK_DIFFERENCE_MS = 1000;
 /** The weight of a new measurement in the smoothed round-trip time. */
 const SMOOTHING = 0.125;
 
+/** How far another member's clock is ahead of this one's. It was read at some moment of a round trip. */
+export interface ClockOffset {
+  readonly minMs: number;
+  readonly maxMs: number;
+}
+
 export interface ProberDependencies {
   readonly context: PeerContext;
   readonly picker: UrlPicker;
@@ -25,6 +31,7 @@ export class Prober {
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
   #roundTripMs: number | undefined;
+  #clockOffset: ClockOffset | undefined;
 
   constructor(peerId: NodeId, dependencies: ProberDependencies) {
     this.#peerId = peerId;
@@ -38,6 +45,11 @@ export class Prober {
     return this.#roundTripMs;
   }
 
+  /** Undefined unless the last probe was answered. */
+  get clockOffset(): ClockOffset | undefined {
+    return this.#clockOffset;
+  }
+
   start(): void {
     this.#scope.every(this.#context.settings.probeIntervalMs, () => this.#probe());
   }
@@ -47,6 +59,7 @@ export class Prober {
     const { clock, settings, limitedLog } = this.#context;
     const fields = { 'remote-peer-id': formatNodeId(this.#peerId) };
     const startMs = clock.nowMs();
+    const startUnixMs = clock.unixMs();
     try {
       const url = this.#picker.pick();
       const answer = await this.#scope.exchange(
@@ -54,7 +67,11 @@ export class Prober {
         { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs },
       );
       const tookMs = clock.nowMs() - startMs;
-      const difference = Math.abs(clock.unixMs() - tookMs / 2 - timeOf(answer));
+      // In either order, since this member's clock may have been set back meanwhile.
+      const offsetsMs = [startUnixMs, clock.unixMs()].map((unixMs) => timeOf(answer) - unixMs);
+      const [minMs, maxMs] = [Math.min(...offsetsMs), Math.max(...offsetsMs)];
+      this.#clockOffset = { minMs, maxMs };
+      const difference = Math.max(minMs, -maxMs);
       this.#roundTripMs =
         this.#roundTripMs === undefined
           ? tookMs
@@ -66,6 +83,7 @@ export class Prober {
         });
       }
     } catch (error) {
+      this.#clockOffset = undefined;
       if (!this.#scope.isClosed) {
         limitedLog.warnAbout(fields['remote-peer-id'], 'prober detected unhealthy status', {
           ...fields,

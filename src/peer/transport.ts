@@ -17,6 +17,7 @@ import {
 import { Peer, Remote } from './peer.js';
 import type { PeerCounters } from './peer-status.js';
 import { parsePeerUrls } from './peer-url.js';
+import type { ClockOffset } from './prober.js';
 import { Reports } from './reports.js';
 import { RequestHandler } from './request-handler.js';
 
@@ -32,6 +33,7 @@ export interface PeerStatistics extends Readonly<PeerCounters> {
   /** Whether it has connected to this member. */
   readonly isAttached: boolean;
   readonly roundTripMs: number | undefined;
+  readonly clockOffset?: ClockOffset | undefined;
 }
 
 /**
@@ -192,8 +194,8 @@ export class PeerTransport {
   statistics(id: NodeId): PeerStatistics | undefined {
     const peer = this.#peers.get(id);
     if (peer === undefined) return undefined;
-    const { activeSinceMs, lastFailure, isAttached, roundTripMs } = peer;
-    return { ...peer.counters, activeSinceMs, lastFailure, isAttached, roundTripMs };
+    const { activeSinceMs, lastFailure, isAttached, roundTripMs, clockOffset } = peer;
+    return { ...peer.counters, activeSinceMs, lastFailure, isAttached, roundTripMs, clockOffset };
   }
 
   /**

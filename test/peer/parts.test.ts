@@ -204,6 +204,7 @@ describe('cluster queries', { timeout: 20_000 }, () => {
         position: _p,
         promoting: _r,
         uiUrls: _u,
+        settings: _s,
         leader: _l,
         followers: _f,
         ...old

@@ -14,6 +14,7 @@ export const FACTS: MemberFacts = {
   reachable: [0x8e9e05c52164694dn, 1n],
   promoting: [],
   uiUrls: ['https://[::]:2382'],
+  settings: { 'backup-url': 'not set' },
 };
 
 type Told = { [Name in keyof MemberFacts]?: MemberFacts[Name] | undefined };

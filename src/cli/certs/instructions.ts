@@ -133,7 +133,8 @@ function forMember(
     `To add ${name} to the cluster, run:`,
     `  ${program} ${shellLine('member', 'add', name, '--learner', `--peer-urls=${peerUrlOf(place)}`)}`,
     `${copy}, export the variables that \`member add\` has printed, and run there:`,
-    `${start(flags)}Then give it a vote with \`${program} member promote <id> --wait\`.\n`,
+    `${start(flags)}Add the other flags that the members have, such as --backup-url; theirs count where these differ.`,
+    `Then give it a vote with \`${program} member promote <id> --wait\`.\n`,
   ].join('\n');
 }
 
