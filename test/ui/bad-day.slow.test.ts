@@ -55,7 +55,10 @@ test('the web UI on a good and a bad day', async (t) => {
     const all = { key: Buffer.from('old/'), rangeEnd: Buffer.from('old0') };
     const { header } = await first.client.call(KV.methods.deleteRange, all);
     await first.client.call(KV.methods.compact, { revision: header?.revision ?? 0 });
-    await tab.until("document.querySelector('.verdict.notice') === null");
+    // The followers of a chosen leader have a longer election timeout, so that notice stays.
+    await tab.until(
+      "[...document.querySelectorAll('.verdict.notice small .code')].map((name) => name.innerText).join() === 'settings_differ'",
+    );
   });
 
   await t.test('a member is dead and the backup gone', async () => {
