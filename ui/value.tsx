@@ -81,13 +81,15 @@ export function Value({ pair }: { readonly pair: Pair }) {
 
 /** A value as YAML; of Secrets only the names, unless the rest is asked for. */
 export function documentOf(
-  pair: Pick<Pair, 'mod_revision'>,
+  pair: Pick<Pair, 'key' | 'mod_revision'>,
   bytes: Uint8Array,
   showsSecrets: boolean,
+  previous?: Uint8Array,
 ): YamlDocument {
   const { mod_revision: revision } = pair;
   const version = revision === undefined ? {} : { modRevision: Number(revision) };
-  return toDocument(bytes, { ...version, showsSecrets, showsManagedFields: false });
+  const key = atob(pair.key);
+  return toDocument(bytes, { ...version, key, previous, showsSecrets, showsManagedFields: false });
 }
 
 /** The ways to read a value, the best one first. */

@@ -1,4 +1,5 @@
 import { toBase64, toText } from './bytes.js';
+import { mayBeSecret, SecretMasker } from './secrets.js';
 import { readStoredValue, type StoredValue } from './stored-value.js';
 import { type Fields, isFields, toComment, toYaml, type Value, YamlError } from './yaml.js';
 
@@ -8,6 +9,10 @@ export interface DocumentOptions {
    * the stored object.
    */
   readonly modRevision?: number;
+  /** The key of the value. Below the prefix of Secrets, all values are masked. */
+  readonly key?: string | undefined;
+  /** The version to compare with. What is masked is marked if it has changed and kept its size. */
+  readonly previous?: Uint8Array | undefined;
   readonly showsSecrets: boolean;
   /**
    * Whether `metadata.managedFields` is shown. It lists which client set which field, and is often longer
@@ -29,81 +34,114 @@ export interface YamlDocument {
 
 /** Shows a stored value as YAML. Works for any bytes. */
 export function toDocument(value: Uint8Array, options: DocumentOptions): YamlDocument {
-  const stored = readStoredValue(value);
-  try {
-    return describe(stored, value, options);
-  } catch (error) {
-    if (!(error instanceof YamlError)) throw error;
-    return binary(stored, value, [`Not shown as YAML: ${error.message}.`], options);
+  const { previous, showsSecrets } = options;
+  if (showsSecrets) return new Description(value, options, undefined).write();
+  const older = new SecretMasker();
+  if (previous !== undefined) new Description(previous, options, older).write();
+  return new Description(value, options, new SecretMasker(older)).write();
+}
+
+class Description {
+  readonly #value: Uint8Array;
+  readonly #stored: StoredValue;
+  readonly #options: DocumentOptions;
+  readonly #key: string;
+  /** Undefined if Secrets are shown. */
+  readonly #masker: SecretMasker | undefined;
+
+  constructor(value: Uint8Array, options: DocumentOptions, masker: SecretMasker | undefined) {
+    this.#value = value;
+    this.#stored = readStoredValue(value);
+    this.#options = options;
+    this.#key = options.key ?? '';
+    this.#masker = masker;
+  }
+
+  write(): YamlDocument {
+    try {
+      return this.#describe();
+    } catch (error) {
+      if (!(error instanceof YamlError)) throw error;
+      const notes = [`Not shown as YAML: ${error.message}.`];
+      return this.#allMasked(notes) ?? this.#asBytes(notes);
+    }
+  }
+
+  #describe(): YamlDocument {
+    const stored = this.#stored;
+    switch (stored.is) {
+      case 'object': {
+        const { unknownFields, repeatsName } = stored;
+        const object = this.#masked(shownObject(stored.object, this.#options));
+        const notes = unknownFields.length === 0 ? [] : [newerFields(unknownFields)];
+        if (!repeatsName) return this.#asYaml(object, notes);
+        // The name that is given twice may be `kind`.
+        const all = stored.object.kind === 'Secret' ? undefined : this.#allMasked([GIVEN_TWICE]);
+        const last = 'A name is given twice: its last value is shown.';
+        return all ?? this.#asYaml(object, [...notes, last]);
+      }
+      case 'json': {
+        const json = this.#masked(stored.json);
+        if (!stored.repeatsName) return this.#asYaml(json, []);
+        const notes = ['Shown as text, because a name is given twice.'];
+        return this.#allMasked([GIVEN_TWICE]) ?? this.#asYaml(toText(this.#value), notes);
+      }
+      case 'text':
+        return this.#allMasked([]) ?? this.#asYaml(stored.text, []);
+      case 'encrypted': {
+        const how = stored.how === '' ? '' : ` (${stored.how})`;
+        const note = `Encrypted by the API server${how}, which alone can read it: ${this.#value.length} bytes.`;
+        return this.#asYaml(null, [note]);
+      }
+      case 'unreadable': {
+        const { what, kind, reason } = stored;
+        const notesOn = (name: string) => [toComment(`Not readable as ${name}: ${reason}.`)];
+        // In a damaged Secret, the name of the kind may include the data.
+        const harmless = kind === undefined || what === 'v1 Secret' ? what : 'an object';
+        return this.#allMasked(notesOn(harmless)) ?? this.#asBytes(notesOn(what));
+      }
+      case 'binary':
+        return this.#allMasked([]) ?? this.#asBytes([]);
+    }
+  }
+
+  #masked(value: Value): Value {
+    return this.#masker === undefined ? value : this.#masker.mask(value, this.#key);
+  }
+
+  #asYaml(value: Value, notes: readonly string[]): YamlDocument {
+    const isMasked = this.#masker?.hasFoundSecret ?? false;
+    return { is: this.#stored.is, notes, text: toYaml(value), isMasked };
+  }
+
+  #asBytes(notes: readonly string[]): YamlDocument {
+    const text = `!!binary ${toBase64(this.#value) || '""'}\n`;
+    return { is: this.#stored.is, notes, text, isMasked: false };
+  }
+
+  /** For a value that cannot be masked in parts. Undefined if it may be shown. */
+  #allMasked(notes: readonly string[]): YamlDocument | undefined {
+    const [masker, stored, value] = [this.#masker, this.#stored, this.#value];
+    // The web UI shows a deletion as an empty value.
+    if (masker === undefined || value.length === 0) return undefined;
+    const hasKindOfSecret = stored.is === 'unreadable' && SECRET_KINDS.includes(stored.kind ?? '');
+    if (!masker.hasFoundSecret && !hasKindOfSecret && !mayBeSecret(toText(value), this.#key))
+      return undefined;
+    const text = `${masker.placeholder(toBase64(value), value.length)}\n`;
+    return { is: stored.is, notes, text, isMasked: true };
   }
 }
 
-function describe(stored: StoredValue, value: Uint8Array, options: DocumentOptions): YamlDocument {
-  const { is } = stored;
-  switch (stored.is) {
-    case 'object': {
-      const { object, isMasked } = shownObject(stored.object, options);
-      const { unknownFields } = stored;
-      const notes = unknownFields.length === 0 ? [] : [newerFields(unknownFields)];
-      if (stored.repeatsName) notes.push('A name is given twice: its last value is shown.');
-      return { is, notes, text: toYaml(object), isMasked };
-    }
-    case 'json':
-      if (stored.repeatsName) {
-        const notes = ['Shown as text, because a name is given twice.'];
-        return { is, notes, text: toYaml(toText(value)), isMasked: false };
-      }
-      return { is, notes: [], text: toYaml(stored.json), isMasked: false };
-    case 'text':
-      return { is, notes: [], text: toYaml(stored.text), isMasked: false };
-    case 'encrypted': {
-      const how = stored.how === '' ? '' : ` (${stored.how})`;
-      const note = `Encrypted by the API server${how}, which alone can read it: ${value.length} bytes.`;
-      return { is, notes: [note], text: toYaml(null), isMasked: false };
-    }
-    case 'unreadable': {
-      const note = toComment(`Not readable as ${stored.what}: ${stored.reason}.`);
-      return binary(stored, value, [note], options);
-    }
-    case 'binary':
-      return binary(stored, value, [], options);
-  }
-}
+const GIVEN_TWICE = 'A name is given twice.';
+/** An object without a kind may be a Secret too. */
+const SECRET_KINDS = ['Secret', 'SecretList', ''];
 
 const newerFields = (fields: readonly string[]): string =>
   `Omitted, because a newer Kubernetes has written them: ${fields.join(', ')}.`;
 
-/** Shows a value as bytes. The rest of a damaged Secret is masked too. */
-function binary(
-  stored: StoredValue,
-  value: Uint8Array,
-  notes: readonly string[],
-  { showsSecrets }: DocumentOptions,
-): YamlDocument {
-  const isMasked = !showsSecrets && mayBeSecret(stored);
-  const text = isMasked ? masked(value.length) : `!!binary ${toBase64(value) || '""'}`;
-  return { is: stored.is, notes, text: `${text}\n`, isMasked };
-}
-
-function mayBeSecret(stored: StoredValue): boolean {
-  if (stored.is === 'object') return stored.object.kind === SECRET;
-  return stored.is === 'unreadable' && (stored.kind === SECRET || stored.kind === undefined);
-}
-
-const SECRET = 'Secret';
-const masked = (sizeBytes: number): string => `(masked, ${sizeBytes} bytes)`;
-
-/** The object to show, and whether parts of it are masked. */
-function shownObject(
-  stored: Fields,
-  options: DocumentOptions,
-): { object: Fields; isMasked: boolean } {
-  const { metadata } = stored;
-  const object = isFields(metadata)
-    ? { ...stored, metadata: shownMetadata(metadata, options) }
-    : stored;
-  const isSecret = stored.apiVersion === 'v1' && stored.kind === SECRET;
-  return isSecret && !options.showsSecrets ? maskedSecret(object) : { object, isMasked: false };
+function shownObject(object: Fields, options: DocumentOptions): Fields {
+  const { metadata } = object;
+  return isFields(metadata) ? { ...object, metadata: shownMetadata(metadata, options) } : object;
 }
 
 function shownMetadata(metadata: Fields, options: DocumentOptions): Fields {
@@ -115,35 +153,3 @@ function shownMetadata(metadata: Fields, options: DocumentOptions): Fields {
     ...(modRevision === undefined ? {} : { resourceVersion: String(modRevision) }),
   };
 }
-
-/** `kubectl apply` stores the object here, so for a Secret it contains the data too. */
-const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
-const BASE64_PADDING = /=+$/;
-
-function maskedSecret(secret: Fields): { object: Fields; isMasked: boolean } {
-  let isMasked = false;
-  const mask = (sizeBytes: number): string => {
-    isMasked = true;
-    return masked(sizeBytes);
-  };
-  const maskEach = (fields: Value, sizeOf: (value: string) => number): Value => {
-    if (!isFields(fields)) return mask(sizeOf(String(fields)));
-    const entries = Object.entries(fields);
-    return Object.fromEntries(entries.map(([key, value]) => [key, mask(sizeOf(String(value)))]));
-  };
-  const { metadata, data, stringData } = secret;
-  const annotations = isFields(metadata) ? metadata.annotations : undefined;
-  const applied = isFields(annotations) ? annotations[LAST_APPLIED] : undefined;
-  const object = { ...secret };
-  if (data !== undefined && data !== null) object.data = maskEach(data, sizeOfBase64);
-  // An API server converts `stringData` to `data`, but other programs that write Secrets may not.
-  if (stringData !== undefined) object.stringData = maskEach(stringData, ({ length }) => length);
-  if (isFields(metadata) && isFields(annotations) && applied !== undefined) {
-    const shown = { ...annotations, [LAST_APPLIED]: mask(String(applied).length) };
-    object.metadata = { ...metadata, annotations: shown };
-  }
-  return { object, isMasked };
-}
-
-const sizeOfBase64 = (text: string): number =>
-  Math.floor((text.replace(BASE64_PADDING, '').length * 3) / 4);

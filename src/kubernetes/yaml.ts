@@ -35,7 +35,7 @@ export class YamlError extends Error {
 }
 
 /** No Kubernetes object is nested this deeply; custom resource definitions reach sixty levels. */
-const MAX_DEPTH = 200;
+export const MAX_DEPTH = 200;
 /**
  * Limit of the output. An object has at most 1.5 MB, but indentation could make the output of a malicious one
  * a thousand times larger.

@@ -103,7 +103,7 @@ function Versions({
       ) : (
         <p class="soft">{missingText(answer)}</p>
       )}
-      <Comparison older={first} newer={second} />
+      <Comparison name={name} older={first} newer={second} />
     </>
   );
 }
@@ -156,13 +156,22 @@ function missingText({ versions = [], complete, ...answer }: HistoryAnswer): str
   return `${compacted} Compaction has removed ${countOf(missing, 'older version')} of this key.`;
 }
 
-function Comparison({ older, newer }: { readonly older: KeyVersion; readonly newer: KeyVersion }) {
+function Comparison({
+  name,
+  older,
+  newer,
+}: {
+  readonly name: Key;
+  readonly older: KeyVersion;
+  readonly newer: KeyVersion;
+}) {
   const [showsSecrets, setShowsSecrets] = useState(false);
-  const [before, after] = [older, newer].map((version) => {
-    const bytes = bytesOf(atob(version.value ?? ''));
+  const values = [older, newer].map((version) => bytesOf(atob(version.value ?? '')));
+  const [before, after] = values.map((bytes, at) => {
     // Without their revisions, which are always different.
-    const document = documentOf({}, bytes, showsSecrets);
-    return document.is === 'json' ? { ...document, text: visibleJson(jsonText(bytes)) } : document;
+    const document = documentOf({ key: btoa(name) }, bytes, showsSecrets, values[at - 1]);
+    const isPlainJson = document.is === 'json' && !document.isMasked;
+    return isPlainJson ? { ...document, text: visibleJson(jsonText(bytes)) } : document;
   });
   if (before === undefined || after === undefined) return null;
   const isMasked = before.isMasked || after.isMasked;
@@ -173,7 +182,7 @@ function Comparison({ older, newer }: { readonly older: KeyVersion; readonly new
       </h2>
       {(isMasked || showsSecrets) && (
         <p>
-          {isMasked && 'Changes to Secret data are hidden. '}
+          {isMasked && 'Secret data is masked. '}
           <button type="button" onClick={() => setShowsSecrets(!showsSecrets)}>
             {showsSecrets ? 'Hide Secret data' : 'Show Secret data'}
           </button>

@@ -2,7 +2,7 @@ import type { DocumentOptions } from '../../kubernetes/index.js';
 import { booleanOption, type OptionSpec, type OptionValues } from '../framework/options.js';
 
 /** How `--write-out=yaml` shows Kubernetes objects. */
-export type ObjectChoices = Omit<DocumentOptions, 'modRevision'>;
+export type ObjectChoices = Pick<DocumentOptions, 'showsSecrets' | 'showsManagedFields'>;
 
 export const OBJECT_OPTIONS: readonly OptionSpec[] = [
   booleanOption(

@@ -25,18 +25,23 @@ const CONTROL_CHARACTERS = /[^\P{Cc}\t\r\n]/u;
 const KUBERNETES_OBJECT = Buffer.from('k8s\0');
 /** The first bytes of one in CBOR. */
 const CBOR_OBJECT = Buffer.from('d9d9f7', 'hex');
-/** Any object that an API server has stored as JSON has this field. */
-const KIND = '"kind"';
+/** Any object in JSON and any Secret has one of these; JSON may escape letters. */
+const SIGNS_OF_OBJECT = ['"kind"', 'Secret', 'apiVersion', '\\u00'];
 const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
 
 /**
  * A value as lines of text: formatted JSON, Kubernetes objects as YAML, and other text line by line; undefined
- * if it is not text. The data of Secrets is masked.
+ * if it is not text. Secrets are masked; `key` tells those that cannot be read.
  */
-function textOf(value: Buffer): string | undefined {
+function textOf(value: Buffer, key?: Buffer, previous?: Buffer): string | undefined {
   const isEncoded = [KUBERNETES_OBJECT, CBOR_OBJECT].some((start) => value.indexOf(start) === 0);
-  if (isEncoded || value.includes(KIND) || value.includes('"Secret"')) {
-    const { is, text, isMasked } = toDocument(value, NAMES_OF_SECRETS);
+  if (
+    isEncoded ||
+    key?.includes('/secrets/') ||
+    SIGNS_OF_OBJECT.some((sign) => value.includes(sign))
+  ) {
+    const options = { ...NAMES_OF_SECRETS, key: key?.toString('latin1'), previous };
+    const { is, text, isMasked } = toDocument(value, options);
     if (isMasked || is === 'object') return text;
     if (isEncoded) return undefined;
   }
@@ -58,23 +63,33 @@ function visibleLines(text: string): string {
   return lines.join('\n') + (text.endsWith('\n') ? FINAL_BREAK : '');
 }
 
-export function showValue(value: Buffer): string {
-  return textOf(value) ?? quoteVisibly(value);
+export function showValue(value: Buffer, key?: Buffer): string {
+  return textOf(value, key) ?? quoteVisibly(value);
 }
 
 /** The difference between a version and the previous one: removed lines with `-`, new ones with `+`. */
-export function differenceOf(before: KeyVersion | undefined, version: KeyVersion): string {
+export function differenceOf(
+  before: KeyVersion | undefined,
+  version: KeyVersion,
+  key?: Buffer,
+): string {
   if (version.deleted) return '';
   // The previous version is no longer available, so there is nothing to show.
   const isFirst = before === undefined || before.deleted;
   if (isFirst && version.version !== 1) return '(the previous version is compacted)';
   const sizes = [before?.valueBytes ?? 0, version.valueBytes] as const;
-  return differenceLines(isFirst ? undefined : before.value, version.value, FULL, sizes).join('\n');
+  return differenceLines(isFirst ? undefined : before.value, version.value, FULL, sizes, key).join(
+    '\n',
+  );
 }
 
 /** The first lines of the difference, cut to the width of a terminal. A missing value is a key that does not exist. */
-export function shortDifference(older: Buffer | undefined, newer: Buffer | undefined): string[] {
-  const lines = differenceLines(older, newer, SHORT, [older?.length ?? 0, newer?.length ?? 0]);
+export function shortDifference(
+  older: Buffer | undefined,
+  newer: Buffer | undefined,
+  key?: Buffer,
+): string[] {
+  const lines = differenceLines(older, newer, SHORT, [older?.length ?? 0, newer?.length ?? 0], key);
   const count =
     older === undefined || newer === undefined ? MAX_SHORT_VALUE_LINES : MAX_SHORT_LINES;
   const shown = lines.slice(0, count).map((line, at) => {
@@ -100,9 +115,10 @@ function differenceLines(
   after: Buffer | undefined,
   { contextLines, limit }: Detail,
   sizesBytes: readonly [number, number],
+  key: Buffer | undefined,
 ): string[] {
-  const older = before === undefined ? '' : textOf(before);
-  const newer = after === undefined ? '' : textOf(after);
+  const older = before === undefined ? '' : textOf(before, key);
+  const newer = after === undefined ? '' : textOf(after, key, before);
   const hasBoth = before !== undefined && after !== undefined;
   if (newer === undefined || older === undefined) {
     const sizes = sizesBytes.map(formatBytes);

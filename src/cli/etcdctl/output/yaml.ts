@@ -38,7 +38,8 @@ const LEAST: ObjectChoices = { showsSecrets: false, showsManagedFields: false };
 
 function document(word: string, pair: KeyValue, choices = LEAST): string {
   const { modRevision } = pair;
-  const { notes, text, isMasked } = toDocument(pair.value, { ...choices, modRevision });
+  const key = pair.key.toString('latin1');
+  const { notes, text, isMasked } = toDocument(pair.value, { ...choices, modRevision, key });
   const hint = isMasked ? ['Data is masked; --show-secrets shows it.'] : [];
   const comments = [`${word}${keyText(pair.key)}`, ...notes, ...hint];
   return `${comments.map((comment) => `# ${comment}\n`).join('')}${text}`;
