@@ -19,6 +19,7 @@ import { Event_EventType } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { Connection } from './connection.js';
+import { MAX_TIMER_MS } from './grpc/timeouts.js';
 import { renew } from './lease-renewal.js';
 import type { Session } from './session.js';
 import { WatchStream } from './watch-stream.js';
@@ -30,11 +31,44 @@ export interface LeaseSession {
   readonly expired: Promise<void>;
 }
 
+/** How long a contender waits for its turn, from now on. */
+export class WaitLimit {
+  static readonly NONE = new WaitLimit(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
+
+  /** How long a call may take after the limit. */
+  readonly graceMs: number;
+  readonly #endMs: number;
+
+  constructor(waitMs: number, graceMs: number) {
+    this.#endMs = performance.now() + waitMs;
+    this.graceMs = graceMs;
+  }
+
+  get leftMs(): number {
+    return Math.max(this.#endMs - performance.now(), 0);
+  }
+
+  /** A call may outlast the limit, because even a limit of 0 tries once. */
+  get callTimeoutMs(): number {
+    return this.leftMs + this.graceMs;
+  }
+}
+
+/** Another contender was still ahead when the {@link WaitLimit} ended. */
+export class NotFirstError extends Error {
+  override readonly name = 'NotFirstError';
+}
+
 export async function openLeaseSession(
   connection: Connection,
   ttlSeconds: number,
+  timeoutMs?: number,
 ): Promise<LeaseSession> {
-  const { id, ttl } = await connection.unary(Lease.methods.leaseGrant, { ttl: ttlSeconds });
+  const { id, ttl } = await connection.unary(
+    Lease.methods.leaseGrant,
+    { ttl: ttlSeconds },
+    timeoutMs,
+  );
   const expired = renew(connection, id, ttl, () => {}).catch(() => {});
   return { lease: id, expired };
 }
@@ -76,9 +110,11 @@ export class Contender {
   readonly #prefix: Buffer;
   readonly #connection: Connection;
   readonly #lease: bigint;
+  readonly #limit: WaitLimit;
   #createRevision = 0;
 
-  constructor(connection: Connection, name: string, lease: bigint) {
+  constructor(connection: Connection, name: string, lease: bigint, limit = WaitLimit.NONE) {
+    this.#limit = limit;
     this.#connection = connection;
     this.#lease = lease;
     this.#prefix = bytesOfText(`${name}/`);
@@ -88,15 +124,20 @@ export class Contender {
   /**
    * Resolves when the key is the first in the queue, to the revision at that moment.
    * @throws CommandError if `signal` is aborted first; the key is deleted then
+   * @throws NotFirstError. With a limit, the caller revokes the lease after any error, which deletes the key
    */
   async win(value: string, signal: AbortSignal): Promise<number> {
     const { key } = this;
     const create = { target: Compare_CompareTarget.CREATE, createRevision: 0 };
-    const answer = await this.#connection.unary(KV.methods.txn, {
-      compare: [{ key, result: Compare_CompareResult.EQUAL, ...create }],
-      success: [{ requestPut: { key, value: bytesOfText(value), lease: this.#lease } }],
-      failure: [{ requestRange: { key } }],
-    });
+    const answer = await this.#connection.unary(
+      KV.methods.txn,
+      {
+        compare: [{ key, result: Compare_CompareResult.EQUAL, ...create }],
+        success: [{ requestPut: { key, value: bytesOfText(value), lease: this.#lease } }],
+        failure: [{ requestRange: { key } }],
+      },
+      this.#limit.callTimeoutMs,
+    );
     const existing = answer.responses[0]?.responseRange?.kvs[0];
     this.#createRevision = existing?.createRevision ?? answer.header?.revision ?? 0;
     if (existing !== undefined && textOfBytes(existing.value) !== value) {
@@ -109,7 +150,7 @@ export class Contender {
     try {
       return await this.#waitForTurn(signal);
     } catch (error) {
-      await this.leave();
+      if (this.#limit === WaitLimit.NONE) await this.leave();
       throw error;
     }
   }
@@ -127,12 +168,16 @@ export class Contender {
   async #waitForTurn(signal: AbortSignal): Promise<number> {
     for (;;) {
       // Both keys in one answer, so that nothing can happen in between.
-      const { kvs, header } = await this.#connection.unary(KV.methods.range, {
-        ...oldestKey(this.#prefix),
-        sortOrder: RangeRequest_SortOrder.DESCEND,
-        maxCreateRevision: this.#createRevision,
-        limit: 2,
-      });
+      const { kvs, header } = await this.#connection.unary(
+        KV.methods.range,
+        {
+          ...oldestKey(this.#prefix),
+          sortOrder: RangeRequest_SortOrder.DESCEND,
+          maxCreateRevision: this.#createRevision,
+          limit: 2,
+        },
+        this.#limit.callTimeoutMs,
+      );
       if (signal.aborted) throw canceled();
       const revision = header?.revision ?? 0;
       const [own, before] = kvs;
@@ -140,20 +185,29 @@ export class Contender {
         throw new CommandError(EXIT.error, 'session expired');
       }
       if (before === undefined) return revision;
-      await waitForDeletion(this.#connection, before.key, revision, signal);
+      const { leftMs } = this.#limit;
+      if (leftMs === 0) throw new NotFirstError();
+      await waitForDeletion(this.#connection, before.key, revision, signal, leftMs);
     }
   }
 }
 
-/** @throws CommandError if `signal` is aborted first */
+/**
+ * Also resolves after `timeoutMs`.
+ * @throws CommandError if `signal` is aborted first
+ */
 function waitForDeletion(
   connection: Connection,
   key: Buffer,
   revision: number,
   signal: AbortSignal,
+  timeoutMs: number,
 ): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
   const stream = new WatchStream(connection);
   const deleted = new Promise<void>((resolve, reject) => {
+    if (Number.isFinite(timeoutMs))
+      timer = setTimeout(resolve, Math.min(Math.ceil(timeoutMs), MAX_TIMER_MS));
     const listener = {
       async onResponse({
         events,
@@ -171,5 +225,8 @@ function waitForDeletion(
   const aborted = whenAborted(signal).then(() => {
     throw canceled();
   });
-  return Promise.race([deleted, aborted]).finally(() => stream.close());
+  return Promise.race([deleted, aborted]).finally(() => {
+    clearTimeout(timer);
+    stream.close();
+  });
 }

@@ -6,6 +6,8 @@ export const EXIT = {
   invalidInput: 3,
   badFeature: 4,
   interrupted: 5,
+  /** Our own, for `lock --wait-timeout`. It is `EX_TEMPFAIL` of sysexits.h: try again later. */
+  lockBusy: 75,
   badArguments: 128,
 } as const;
 

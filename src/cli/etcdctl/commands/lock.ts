@@ -1,15 +1,26 @@
 import { spawn } from 'node:child_process';
-import { KV } from '../../../proto/generated/etcdserverpb.js';
+import { errorText } from '../../../base/errors.js';
+import { KV, Lease } from '../../../proto/generated/etcdserverpb.js';
+import { UsageError } from '../../framework/arguments.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { integerOption } from '../../framework/options.js';
+import { integerOption, type OptionValues } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import type { Command, Invocation } from '../command.js';
-import { Contender, interruption, openLeaseSession, whenAborted } from '../concurrency.js';
+import {
+  Contender,
+  interruption,
+  NotFirstError,
+  openLeaseSession,
+  WaitLimit,
+  whenAborted,
+} from '../concurrency.js';
+import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
 
 const DEFAULT_TTL_SECONDS = 10;
 /** The exit code of etcdctl if a signal has ended the command. */
 const ENDED_BY_SIGNAL = 255;
+const WAIT_FLAG = 'wait-timeout';
 
 async function runLock(session: Session, invocation: Invocation): Promise<void> {
   const [name, ...command] = invocation.arguments;
@@ -17,12 +28,20 @@ async function runLock(session: Session, invocation: Invocation): Promise<void> 
     const expected = 'a lock name argument and an optional command to execute';
     throw new CommandError(EXIT.badArguments, `lock takes ${expected}`);
   }
+  const waitMs = waitMsOf(invocation.options);
   const connection = await session.connect();
+  const limit =
+    waitMs === undefined ? WaitLimit.NONE : new WaitLimit(waitMs, session.commandTimeoutMs);
   const ttl = invocation.options.integer('ttl');
-  const leased = await openLeaseSession(connection, ttl > 0 ? ttl : 60);
+  const leased = await openLeaseSession(connection, ttl > 0 ? ttl : 60, limit.callTimeoutMs);
   const interrupted = interruption(session);
-  const contender = new Contender(connection, name, leased.lease);
-  const revision = await contender.win('', interrupted);
+  const contender = new Contender(connection, name, leased.lease, limit);
+  const revision = await contender.win('', interrupted).catch(async (error: unknown) => {
+    if (limit !== WaitLimit.NONE) await giveUp(session, connection, leased.lease);
+    if (!(error instanceof NotFirstError)) throw error;
+    const waited = waitMs === 0 ? '' : ` after ${invocation.options.text(WAIT_FLAG)}`;
+    throw new CommandError(EXIT.lockBusy, `the lock is held by another client${waited}`);
+  });
   if (command.length > 0) {
     try {
       await runCommand(session, command, contender.key.toString(), revision);
@@ -44,6 +63,25 @@ async function runLock(session: Session, invocation: Invocation): Promise<void> 
   ]);
   if (end === 'expired') throw new CommandError(EXIT.error, 'session expired');
   await contender.leave();
+}
+
+/** Undefined: no limit. */
+function waitMsOf(options: OptionValues): number | undefined {
+  if (!options.isGiven(WAIT_FLAG)) return undefined;
+  const waitMs = options.duration(WAIT_FLAG);
+  if (waitMs < 0) throw new UsageError(`--${WAIT_FLAG} must be 0 or more`);
+  return waitMs;
+}
+
+/** Revoking the lease also deletes the key, even one whose write got no answer. */
+async function giveUp(session: Session, connection: Connection, id: bigint): Promise<void> {
+  try {
+    await connection.unary(Lease.methods.leaseRevoke, { id }, session.commandTimeoutMs);
+  } catch (error) {
+    if (errorText(error).includes('lease not found')) return;
+    const left = `the lease ${id.toString(16)} and its key stay until they expire`;
+    session.terminal.writeError(`warning: ${left}: ${errorText(error)}\n`);
+  }
 }
 
 /** Runs the command while the lock is held, and returns its exit code. */
@@ -76,6 +114,12 @@ export const lock: Command = {
     {
       ...integerOption('ttl', 'seconds until the lock is released if its holder crashes'),
       defaultText: String(DEFAULT_TTL_SECONDS),
+    },
+    {
+      name: WAIT_FLAG,
+      kind: 'duration',
+      defaultText: '',
+      help: `exit with ${EXIT.lockBusy} if the lock is still taken after this time; 0 tries once; default: no limit`,
     },
   ],
   run: runLock,
