@@ -26,6 +26,8 @@ const ALLOWED = {
   // Its methods only have the names of Node's timers.
   'base/scope.ts': ['timers'],
   'storage/disk.ts': ['disk'],
+  // Part of the real disk, and of reading certificates.
+  'base/pipes.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],
   'peer/connector.ts': ['network'],
   'base/system-names.ts': ['disk', 'network'],

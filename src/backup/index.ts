@@ -68,6 +68,7 @@ export type { ConditionalRecords, Replacement, VersionedRecord } from './storage
 export { ThrottledError } from './storage/records.js';
 export {
   copyPlain,
+  findSnapshotIn,
   isUrl,
   plainPathOf,
   type SourceFile,

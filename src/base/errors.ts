@@ -1,3 +1,5 @@
+import { wordSystemErrors } from './system-errors.js';
+
 /** The status codes of gRPC. */
 export const GrpcCode = {
   ok: 0,
@@ -171,7 +173,7 @@ export function isEtcdError(error: unknown, name: EtcdErrorName): boolean {
 
 /** A readable text for anything that was thrown. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return error instanceof Error ? wordSystemErrors(error.message) : String(error);
 }
 
 /** Anything that was thrown, as an Error. */

@@ -1,9 +1,11 @@
 import { writeSync } from 'node:fs';
+import { errorText } from '../base/errors.js';
 import { GIT_SHA, SERVER_VERSION } from '../base/version.js';
 import {
   type Config,
   describeFlags,
   type Environment,
+  invalidConfig,
   type LaunchRequest,
   loadConfig,
   StartError,
@@ -33,6 +35,9 @@ export async function runEtcd(
   }
   const outcome = await loadConfig(argv, environment).catch((error: unknown) => {
     if (error instanceof StartError) return error;
+    // A relative path, such as the default data directory, needs the working directory.
+    if ((error as NodeJS.ErrnoException).syscall === 'uv_cwd')
+      return invalidConfig(errorText(error));
     throw error;
   });
   if (!(outcome instanceof StartError) && outcome.action !== 'start') return answer(outcome.action);

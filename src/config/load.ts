@@ -1,11 +1,13 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { asError, withCause } from '../base/errors.js';
+import { withCause } from '../base/errors.js';
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 import { layoutOf } from '../base/layout.js';
 import { eventFields } from '../base/log-events.js';
+import { MAX_PIPE_BYTES, readPipe } from '../base/pipes.js';
 import { didYouMean, misspelledName } from '../base/spelling.js';
+import { reasonOf } from '../base/system-errors.js';
 import { buildConfig } from './build.js';
 import type { Config } from './config.js';
 import { applyEnvironment, type Environment } from './environment.js';
@@ -31,7 +33,8 @@ export interface LoadDependencies {
 
 /** The real file system and network. */
 export const systemDependencies: LoadDependencies = {
-  readTextFile: async (path) => decodeFile(await readFile(path)),
+  readTextFile: async (path) =>
+    decodeFile((await readPipe(path, MAX_PIPE_BYTES)) ?? (await readFile(path))),
   detectDefaultHost,
   hasLog,
 };
@@ -93,21 +96,13 @@ function fileNotice(path: string): Notice {
   return { level: 'info', message, fields: { path } };
 }
 
-/** In Go's wording. */
-const READ_FAILURES = new Map<unknown, string>([
-  ['ENOENT', 'no such file or directory'],
-  ['EACCES', 'permission denied'],
-  ['EISDIR', 'is a directory'],
-]);
-
 async function readConfigFile(path: string, dependencies: LoadDependencies): Promise<string> {
   try {
     return await dependencies.readTextFile(path);
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : undefined;
-    const reason = READ_FAILURES.get(code) ?? asError(error).message;
     throw withCause(
-      invalidConfig(`${code === 'EISDIR' ? 'read' : 'open'} ${path}: ${reason}`),
+      invalidConfig(`${code === 'EISDIR' ? 'read' : 'open'} ${path}: ${reasonOf(error)}`),
       error,
     );
   }

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '../base/clock.js';
-import { asError, withCause } from '../base/errors.js';
+import { asError, errorText, withCause } from '../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf, MEMBER_DIRECTORY } from '../base/layout.js';
 import { eventFields, eventOf } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
@@ -263,14 +263,14 @@ const DATA_ERRORS = ['DataDirectoryError', 'BackendLockedError', 'BackendFormatE
 
 function asStartError(error: unknown): StartError {
   const isDataError = error instanceof Error && DATA_ERRORS.includes(error.name);
-  return isDataError ? dataRefused(error.message) : startFailed(describeFailure(error));
+  return isDataError ? dataRefused(errorText(error)) : startFailed(describeFailure(error));
 }
 
 /** Describes errors of the operating system with Go's texts, other errors with their own. */
 export function describeFailure(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const details = error as NodeJS.ErrnoException & { address?: string; port?: number };
-  if (details.syscall !== 'listen' || details.address === undefined) return error.message;
+  if (details.syscall !== 'listen' || details.address === undefined) return errorText(error);
   const host = details.address.includes(':') ? `[${details.address}]` : details.address;
   const isSocket = details.port === undefined || details.port < 0;
   const where = isSocket ? `unix ${details.address}` : `tcp ${host}:${details.port}`;
@@ -278,6 +278,8 @@ export function describeFailure(error: unknown): string {
     EADDRINUSE: 'address already in use',
     EADDRNOTAVAIL: 'cannot assign requested address',
     EACCES: 'permission denied',
+    EPERM: 'operation not permitted',
+    EROFS: 'read-only file system',
   };
   return `listen ${where}: bind: ${reasons[details.code ?? ''] ?? error.message}`;
 }

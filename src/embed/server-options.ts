@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { JwtKeyError, jwtSigning, type TokenOptions } from '../auth/index.js';
 import type { Logger } from '../base/logger.js';
+import { MAX_PIPE_BYTES, readPipeSync } from '../base/pipes.js';
+import { reasonOf } from '../base/system-errors.js';
 import { memberLists } from '../config/bootstrap.js';
 import {
   type AuthTokenConfig,
@@ -95,8 +97,8 @@ function tokenOptions(config: AuthTokenConfig, logger: Logger): TokenOptions {
   const { kind, ttlMs, signMethod, unknownOptions } = config;
   if (unknownOptions.length > 0) logger.warn('unknown JWT options', { keys: unknownOptions });
   const files = {
-    publicKey: readKeyFile(config.publicKeyFile),
-    privateKey: readKeyFile(config.privateKeyFile),
+    publicKey: readKeyFile('pub-key', config.publicKeyFile, logger),
+    privateKey: readKeyFile('priv-key', config.privateKeyFile, logger),
   };
   try {
     return { kind, ttlMs, signing: jwtSigning(signMethod, files) };
@@ -106,11 +108,13 @@ function tokenOptions(config: AuthTokenConfig, logger: Logger): TokenOptions {
   }
 }
 
-function readKeyFile(path: string): Buffer {
+function readKeyFile(option: string, path: string, logger: Logger): Buffer {
   if (path === '') return Buffer.alloc(0);
   try {
-    return readFileSync(path);
-  } catch {
+    return readPipeSync(path, MAX_PIPE_BYTES) ?? readFileSync(path);
+  } catch (error) {
+    // Without the path: somebody may have given the key itself.
+    logger.error('a key of --auth-token cannot be read', { option, error: reasonOf(error) });
     throw startFailed('auth: invalid auth options');
   }
 }

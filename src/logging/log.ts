@@ -1,7 +1,9 @@
 import { closeSync, openSync, statSync } from 'node:fs';
 import pino from 'pino';
 import { backgroundClock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
+import { reasonOf } from '../base/system-errors.js';
 import type { LoggingConfig, LogRotation } from '../config/index.js';
 import { LogFile, OPENING } from './log-file.js';
 
@@ -69,7 +71,7 @@ export function openOutput(
     maxLength: MAXIMUM_BUFFER_BYTES,
   });
   // A closed pipe or a full disk must not end the server.
-  stream.on('error', (error: Error) => onFailure(error.message));
+  stream.on('error', (error: Error) => onFailure(errorText(error)));
   stream.on('drop', () => onFailure('the output is blocked, and log lines are lost'));
   const isFile = descriptor === undefined && isOrdinaryFile(output);
   const file = isFile
@@ -110,16 +112,10 @@ export function openOutput(
   };
 }
 
-const OPEN_FAILURES: Readonly<Record<string, string>> = {
-  ENOENT: 'no such file or directory',
-  EACCES: 'permission denied',
-  EISDIR: 'is a directory',
-  ENXIO: 'no process is reading from this pipe',
-};
-
 /** Why a file could not be opened, in Go's wording. */
 export function reasonOfOpenFailure(error: unknown): string {
-  return OPEN_FAILURES[(error as NodeJS.ErrnoException).code ?? ''] ?? String(error);
+  const lacksReader = (error as NodeJS.ErrnoException).code === 'ENXIO';
+  return lacksReader ? 'no process is reading from this pipe' : reasonOf(error);
 }
 
 /** `2026-01-02T03:04:05.123456Z`; with a time zone other than UTC, the offset replaces the Z. */

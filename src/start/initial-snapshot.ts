@@ -87,6 +87,7 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     if (typeof file !== 'string')
       return (this.#isFile ?? this.#isNamedAsFile) ? ['DOWNLOADED_FILE'] : undefined;
     if (!(await this.#findFile())) return undefined;
+    if (disk.pipes?.isPipe(file)) return ['SNAPSHOT_FILE'];
     const sizeBytes = await disk.fileSizeBytes(file).catch(() => 1);
     return sizeBytes % SECTOR_BYTES === 0 ? [file, '--skip-hash-check'] : [file];
   }

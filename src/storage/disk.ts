@@ -3,9 +3,11 @@
  * that a simulation can implement it and tear writes, lose unsynced data, or fail. Writes and syncs take
  * callbacks because they are frequent; all other methods return promises.
  */
+
 import * as fs from 'node:fs';
 import { link, mkdir, open, readdir, rename, rm, stat, statfs, unlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
+import { blocksOfPipe, isPipe, readPipe } from '../base/pipes.js';
 import { isLocked } from './file-locks.js';
 
 /** Called once, with `null` on success, and never during the call that received it. */
@@ -85,6 +87,12 @@ export interface Disk {
   isLocked(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable (fsync). */
   syncDirectory(path: string): Promise<void>;
+  /** For paths that users give; see `base/pipes.ts`. A simulated disk has no pipes. */
+  readonly pipes?: {
+    isPipe(path: string): boolean;
+    readPipe(path: string, limitBytes: number): Promise<Buffer | undefined>;
+    blocksOfPipe(path: string): AsyncIterable<Buffer> | undefined;
+  };
 }
 
 const fstat = promisify(fs.fstat);
@@ -242,6 +250,7 @@ export function freeBytesOf({
 /** The file system of an operating system, through Node's thread pool. */
 export const diskOf = (platform: NodeJS.Platform): Disk => ({
   isLocked,
+  pipes: { isPipe, readPipe, blocksOfPipe },
   async open(path, mode, { permissions = 0o600, writesThrough = false } = {}) {
     const descriptor = await openDescriptor(path, OPEN_FLAGS[mode], permissions);
     // Elsewhere, the file is written and synced in two steps. On macOS, O_DSYNC leaves the data in
@@ -334,6 +343,15 @@ export async function readWholeFile(
   } finally {
     await file.close();
   }
+}
+
+/** Like {@link readWholeFile}, for a path that a user has given, which may be a pipe. */
+export async function readFileOrPipe(
+  disk: Disk,
+  path: string,
+  limitBytes: number,
+): Promise<Uint8Array> {
+  return (await disk.pipes?.readPipe(path, limitBytes)) ?? readWholeFile(disk, path, limitBytes);
 }
 
 /** Node.js cannot read 2 GiB at once. */

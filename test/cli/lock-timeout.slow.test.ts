@@ -1,13 +1,14 @@
 /** `lock --wait-timeout`, against kvorum and etcd. */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { type MemberOptions, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
+import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
-import { ownProgram } from './member.js';
 
-const { file, arguments: leading } = ownProgram('etcdctl');
+const [file, ...leading] = [process.execPath, join(repositoryRoot, 'bin', 'etcdctl')] as const;
 const COMMAND = ['--', 'echo', 'ran'];
 
 async function checkLimits(t: TestContext, options: MemberOptions): Promise<void> {

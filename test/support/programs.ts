@@ -27,6 +27,11 @@ const PACKAGES: Readonly<Record<string, string>> = {
   promtool: 'prometheus',
   prlimit: 'util-linux',
   script: 'bsdutils',
+  tar: 'tar',
+  unzip: 'unzip',
+  xz: 'xz-utils',
+  zstd: 'zstd',
+  bzip2: 'bzip2',
   'systemd-analyze': 'systemd',
 };
 

@@ -49,7 +49,9 @@ export class DirectoryStorage implements BackupStorage {
         (error) => !hasCode(error, 'ENOTDIR'),
       );
       if (isDirectory) yield* this.listAll(start, name);
-      else if (name.startsWith(start)) yield name;
+      // Reading a named pipe would wait for its writer.
+      else if (name.startsWith(start) && !this.#disk.pipes?.isPipe(join(this.#root, name)))
+        yield name;
     }
   }
 

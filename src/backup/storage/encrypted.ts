@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { errorText } from '../../base/errors.js';
 import { decodeSecret } from '../../base/secrets.js';
-import { nodeDisk, readWholeFile } from '../../storage/disk.js';
+import { nodeDisk, readFileOrPipe } from '../../storage/disk.js';
 import { BackupError, DamageError, WrongKeyError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
 
@@ -25,7 +25,7 @@ const KEY_TEXT = /^[0-9a-f]{64}$/i;
  * @throws BackupError if it contains none
  */
 export async function readKey(path: string): Promise<Buffer> {
-  const bytes = await readWholeFile(nodeDisk, path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
+  const bytes = await readFileOrPipe(nodeDisk, path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
     // The key itself was given in place of a path. The usual error would print it.
     if (KEY_TEXT.test(path.trim()))
       throw new BackupError('the key of the backup must be in a file: give its path');

@@ -2,6 +2,7 @@
  * Opens what a user names as a source: a path or a URL, of a backup or a file, plain or gzip. The
  * content decides which it is.
  */
+
 import { posix, resolve } from 'node:path';
 import querystring from 'node:querystring';
 import { pipeline, Readable } from 'node:stream';
@@ -10,10 +11,13 @@ import { createGunzip } from 'node:zlib';
 import type { Disk } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError } from '../errors.js';
+import { HEAD_BYTES, isGzip, mayBeSnapshot, type Origin, refuseArchive } from './archives.js';
 import { directoryOf, openStorage } from './open.js';
 import type { BackupStorage } from './storage.js';
 
-const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
+const GZIP_MAGIC_BYTES = 2;
+/** Each costs a read. A directory of snapshots has one among its first files. */
+const MAX_EXAMINED_FILES = 100;
 const READ_BYTES = 1 << 20;
 
 export interface BucketObject {
@@ -49,18 +53,80 @@ export async function sourceFileAt(
   };
 }
 
-/** The path of a file that can be read where it is: it is on this machine, and not compressed. */
+/**
+ * The path of a file that can be read where it is: it is on this machine, not compressed, and no pipe.
+ * @throws BackupError if it is an archive
+ */
 export async function plainPathOf(file: SourceFile, disk: Disk): Promise<string | undefined> {
-  if (typeof file !== 'string') return undefined;
-  const first = await firstOf(blocksOf(file, disk, GZIP_MAGIC.length));
-  return first?.equals(GZIP_MAGIC) ? undefined : file;
+  if (typeof file !== 'string' || disk.pipes?.isPipe(file)) return undefined;
+  const head = (await firstOf(blocksOf(file, disk, HEAD_BYTES))) ?? Buffer.alloc(0);
+  refuseArchive(head, { name: file, is: 'path' });
+  return isGzip(head) ? undefined : file;
 }
 
-/** Downloads and unpacks a file. */
+/**
+ * Downloads and unpacks a snapshot.
+ * @throws BackupError if it is an archive, or an empty pipe
+ */
 export async function copyPlain(file: SourceFile, path: string, disk: Disk): Promise<void> {
-  const blocks = typeof file === 'string' ? blocksOf(file, disk) : file.directory.read(file.name);
-  const copy = await disk.open(path, 'create');
-  await writeBlocks(copy, unpacked(blocks)).finally(() => copy.close());
+  const { origin, blocks } = openSource(file, disk);
+  const packed = await peek(blocks, GZIP_MAGIC_BYTES);
+  if (packed.head.length === 0 && origin.is === 'pipe')
+    throw new BackupError(`the pipe ${origin.name} is empty, or has been read before`);
+  const plain = await peek(unpacked(packed.all), HEAD_BYTES);
+  try {
+    refuseArchive(plain.head, origin, isGzip(packed.head));
+    const copy = await disk.open(path, 'create');
+    await writeBlocks(copy, plain.all).finally(() => copy.close());
+  } finally {
+    await plain.close();
+  }
+}
+
+function openSource(
+  file: SourceFile,
+  disk: Disk,
+): { origin: Origin; blocks: AsyncIterable<Buffer> } {
+  if (typeof file !== 'string')
+    return { origin: { name: file.name, is: 'object' }, blocks: file.directory.read(file.name) };
+  const piped = disk.pipes?.blocksOfPipe(file);
+  return {
+    origin: { name: file, is: piped ? 'pipe' : 'path' },
+    blocks: piped ?? blocksOf(file, disk),
+  };
+}
+
+/** The name of a file in a directory or below a prefix that looks like a snapshot, plain or packed. */
+export async function findSnapshotIn(
+  directory: BucketObject['directory'],
+): Promise<string | undefined> {
+  let count = 0;
+  for await (const name of directory.listAll?.('') ?? []) {
+    if (++count > MAX_EXAMINED_FILES) break;
+    const head = await firstOf(directory.read(name)).catch(() => undefined);
+    if (head !== undefined && mayBeSnapshot(head)) return name;
+  }
+  return undefined;
+}
+
+/** Reads at least `sizeBytes` ahead, if there are as many. `all` begins with them again. */
+async function peek(blocks: AsyncIterable<Buffer>, sizeBytes: number) {
+  const iterator = blocks[Symbol.asyncIterator]();
+  let head: Buffer = Buffer.alloc(0);
+  while (head.length < sizeBytes) {
+    const next = await iterator.next();
+    if (next.done) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* all(): AsyncGenerator<Buffer> {
+    try {
+      yield head;
+      yield* { [Symbol.asyncIterator]: () => iterator };
+    } finally {
+      await iterator.return?.();
+    }
+  }
+  return { head, all: all(), close: () => iterator.return?.() };
 }
 
 /**
@@ -68,21 +134,11 @@ export async function copyPlain(file: SourceFile, path: string, disk: Disk): Pro
  * @throws BackupError if the gzip data is damaged or cut off
  */
 export async function* unpacked(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const iterator = blocks[Symbol.asyncIterator]();
-  let head: Buffer = Buffer.alloc(0);
-  while (head.length < GZIP_MAGIC.length) {
-    const next = await iterator.next();
-    if (next.done) break;
-    head = Buffer.concat([head, next.value]);
-  }
-  async function* all(): AsyncGenerator<Buffer> {
-    yield head;
-    yield* { [Symbol.asyncIterator]: () => iterator };
-  }
-  if (!head.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return yield* all();
+  const { head, all } = await peek(blocks, GZIP_MAGIC_BYTES);
+  if (!isGzip(head)) return yield* all;
   try {
     // An error of either stream ends the iteration.
-    yield* pipeline(Readable.from(all(), { objectMode: false }), createGunzip(), () => {});
+    yield* pipeline(Readable.from(all, { objectMode: false }), createGunzip(), () => {});
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (!code?.startsWith('Z_')) throw error;

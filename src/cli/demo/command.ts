@@ -43,7 +43,9 @@ export const demo: Command<{ readonly terminal: Terminal }> = {
     };
     say('Starting three members…');
     const cluster = await startThreadedCluster({ flags: FLAGS }).catch((error: unknown) => {
-      throw new CommandError(EXIT.error, `the demo cannot start: ${errorText(error)}`);
+      const lacksDirectory = (error as NodeJS.ErrnoException).syscall === 'mkdtemp';
+      const advice = lacksDirectory ? '. Choose another directory with the variable TMPDIR' : '';
+      throw new CommandError(EXIT.error, `the demo cannot start: ${errorText(error)}${advice}`);
     });
     try {
       const leader = await cluster.leader();

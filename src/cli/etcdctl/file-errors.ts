@@ -1,13 +1,21 @@
-const GO_REASONS: Readonly<Record<string, string>> = {
-  ENOENT: 'no such file or directory',
-  EACCES: 'permission denied',
-  EISDIR: 'is a directory',
-  ENOSPC: 'no space left on device',
-  EROFS: 'read-only file system',
-};
+import { isPipe } from '../../base/pipes.js';
+import { reasonOf } from '../../base/system-errors.js';
+import { CommandError } from '../framework/exit.js';
 
 /** Why a file could not be opened, in Go's wording. */
 export function openErrorText(path: string, error: unknown): string {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-  return `open ${path}: ${GO_REASONS[code] ?? String(error)}`;
+  return `open ${path}: ${reasonOf(error)}`;
+}
+
+/** These are links to what the process has open, which may be a regular file. */
+const OPEN_DESCRIPTOR = /^\/(?:dev\/(?:std(?:in|out|err)$|fd\/)|proc\/[^/]+\/fd\/)/;
+
+/**
+ * A snapshot gets its name by a rename, which would replace a pipe or a device instead of writing to it.
+ * @throws CommandError
+ */
+export function checkSnapshotTarget(path: string, exitCode: number): void {
+  if (!OPEN_DESCRIPTOR.test(path) && !isPipe(path)) return;
+  const problem = `${path} is a pipe, a terminal or a device`;
+  throw new CommandError(exitCode, `${problem}: a snapshot is written only to a regular file`);
 }

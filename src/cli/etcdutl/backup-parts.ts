@@ -9,6 +9,7 @@ import {
   type Moment,
   newestRevisionOf,
   openStorage,
+  plainPathOf,
   readCatalog,
   readKey,
   sourceUrl,
@@ -16,12 +17,14 @@ import {
   timelinesOf,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { isPipe } from '../../base/pipes.js';
 import { shellLine } from '../../base/shell-line.js';
+import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { type OptionSpec, textOption } from '../framework/options.js';
-import { fileNamedBy } from './source.js';
+import { describeSnapshotDirectory, fileNamedBy } from './source.js';
 
 export const KEY_OPTION = textOption(
   'backup-encryption-key-file',
@@ -92,9 +95,14 @@ export interface OpenBackup {
 
 /**
  * Opens the part of a backup that a key belongs to; without a key, the one that is not encrypted.
+ * A directory of snapshot files is an error too, unless there is a `warn` to say so.
  * @throws BackupError if only the other part exists
  */
-export async function openBackup(url: string, keyPath: string): Promise<OpenBackup> {
+export async function openBackup(
+  url: string,
+  keyPath: string,
+  warn?: (text: string) => void,
+): Promise<OpenBackup> {
   const { storage, hiddenStorage } = await openParts(url, keyPath);
   const [timelines, hidden] = await Promise.all([
     readCatalog(storage, systemClock),
@@ -103,7 +111,12 @@ export async function openBackup(url: string, keyPath: string): Promise<OpenBack
     if (!/^s3:/i.test(url)) await refuseOtherSource(url);
     throw error;
   });
-  if (timelines.length + hidden.length === 0) await refuseOtherSource(url);
+  if (timelines.length + hidden.length === 0) {
+    await refuseOtherSource(url);
+    const problem = await describeSnapshotDirectory(url, [storage, hiddenStorage]);
+    if (problem !== undefined && warn === undefined) throw new BackupError(problem);
+    if (problem !== undefined) warn?.(problem);
+  }
   const whyHidden = keyPath
     ? `is not encrypted: omit --${KEY_OPTION.name}`
     : `is encrypted: set its key with --${KEY_OPTION.name}`;
@@ -113,13 +126,20 @@ export async function openBackup(url: string, keyPath: string): Promise<OpenBack
   return { storage, timelines, hidden, whyHidden };
 }
 
-/** @throws BackupError if a location without a backup is a file, or a path that does not exist */
+/** @throws BackupError if a location without a backup is a file, an archive, a pipe, or a path that does not exist */
 async function refuseOtherSource(location: string): Promise<void> {
   const file = await fileNamedBy(location).catch((error: unknown) => {
     // The URL of a backup that is not written yet is no mistake.
     if (!isUrl(location)) throw error;
   });
   if (file === undefined) return;
+  if (typeof file === 'string' && isPipe(file))
+    throw new BackupError(
+      `${location} is a pipe, but a backup is a directory or a prefix in a bucket`,
+    );
+  await plainPathOf(file, nodeDisk).catch((error: unknown) => {
+    if (error instanceof BackupError) throw error;
+  });
   const status = shellLine('etcdutl', 'snapshot', 'status', location);
   throw new BackupError(
     `${location} is a file, not a backup. For a snapshot, begin with: ${status}`,

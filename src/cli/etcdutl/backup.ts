@@ -1,7 +1,5 @@
 import { rmSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import {
   ANY_LINEAGE,
   BackupError,
@@ -50,16 +48,19 @@ import type { UtlContext } from './context.js';
 import { atOption, momentWarning, TIME_EXAMPLES, wantedMoment } from './moment.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { forOwnersOf } from './owner.js';
+import { makeTemporaryDirectory } from './source.js';
 
-/** Runs a command on the backup location given as its argument. */
+/** Runs a command on the backup location given as its argument. `mayBeEmpty`: it needs no backup there. */
 function onBackup(
   run: (backup: OpenBackup, context: UtlContext, invocation: Invocation) => Promise<void>,
+  { mayBeEmpty = false } = {},
 ): Command<UtlContext>['run'] {
   return (context, invocation) =>
     explained(async () => {
       const opened = await openBackup(
         onlyUrl(invocation),
         invocation.options.text(KEY_OPTION.name),
+        mayBeEmpty ? (text) => context.terminal.writeError(`note: ${text}\n`) : undefined,
       );
       await run(opened, context, invocation);
     });
@@ -147,35 +148,40 @@ const accept: Command<UtlContext> = {
     }),
 };
 
+async function listBackup(
+  { storage, timelines, hidden, whyHidden }: OpenBackup,
+  { terminal, options }: UtlContext,
+): Promise<void> {
+  for (const note of unrelatedNotes({ storage, timelines })) terminal.writeError(note);
+  if (hidden.length > 0) terminal.writeError(`note: another part of the backup ${whyHidden}\n`);
+  const ranges = rangesOf(timelines);
+  const format = options.text('write-out');
+  if (format === 'json') {
+    terminal.write(`${encodeGoJson(ranges)}\n`);
+    return;
+  }
+  if (format !== 'simple' && format !== 'table') {
+    throw new CommandError(EXIT.badFeature, `${format} not supported as output format`);
+  }
+  const rows = {
+    header: ['FROM', 'TO', 'REVISIONS', 'FULL BACKUPS', 'SIZE', 'CLUSTER'],
+    rows: ranges.map(({ from, to, firstRevision, lastRevision, bases, size, cluster }) => [
+      from,
+      to,
+      `${firstRevision}-${lastRevision}`,
+      String(bases.length),
+      formatBytes(size),
+      cluster,
+    ]),
+  };
+  terminal.write(format === 'table' ? draw(rows) : alignColumns(rows));
+}
+
 const list: Command<UtlContext> = {
   usage: 'backup list <url>',
   summary: 'Shows which moments can be restored',
   options: [KEY_OPTION],
-  run: onBackup(async ({ storage, timelines, hidden, whyHidden }, { terminal, options }) => {
-    for (const note of unrelatedNotes({ storage, timelines })) terminal.writeError(note);
-    if (hidden.length > 0) terminal.writeError(`note: another part of the backup ${whyHidden}\n`);
-    const ranges = rangesOf(timelines);
-    const format = options.text('write-out');
-    if (format === 'json') {
-      terminal.write(`${encodeGoJson(ranges)}\n`);
-      return;
-    }
-    if (format !== 'simple' && format !== 'table') {
-      throw new CommandError(EXIT.badFeature, `${format} not supported as output format`);
-    }
-    const rows = {
-      header: ['FROM', 'TO', 'REVISIONS', 'FULL BACKUPS', 'SIZE', 'CLUSTER'],
-      rows: ranges.map(({ from, to, firstRevision, lastRevision, bases, size, cluster }) => [
-        from,
-        to,
-        `${firstRevision}-${lastRevision}`,
-        String(bases.length),
-        formatBytes(size),
-        cluster,
-      ]),
-    };
-    terminal.write(format === 'table' ? draw(rows) : alignColumns(rows));
-  }),
+  run: onBackup(listBackup, { mayBeEmpty: true }),
 };
 
 const verify: Command<UtlContext> = {
@@ -312,7 +318,11 @@ async function rehearse(
 ): Promise<void> {
   for (const cluster of new Set(all.map((timeline) => timeline.cluster))) {
     const timelines = all.filter((timeline) => timeline.cluster === cluster);
-    const dataDir = await mkdtemp(join(tempDir || tmpdir(), 'kvorum-rehearsal-'));
+    const dataDir = await makeTemporaryDirectory(
+      tempDir || tmpdir(),
+      'kvorum-rehearsal-',
+      '--temp-dir',
+    );
     const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
     // The directory has the whole store, without encryption.
     const stopListening = terminal.onInterrupt?.(() => {

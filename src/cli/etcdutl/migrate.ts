@@ -17,6 +17,7 @@ import type { UtlContext } from './context.js';
 import { linesOf, migrationCheckRow, rowPrinter } from './output.js';
 import { forOwnerOf, prepareHandOver } from './owner.js';
 import { mustExist } from './snapshot.js';
+import { withSnapshotArgument } from './source.js';
 
 type Task = (context: UtlContext, invocation: Invocation) => Promise<void>;
 
@@ -78,13 +79,14 @@ async function check({ terminal, options: global }: UtlContext, invocation: Invo
   const format = global.text('write-out');
   const print = format === 'simple' ? linesOf : rowPrinter(format);
   const { options } = invocation;
-  const [snapshotPath] = invocation.arguments;
-  if (snapshotPath !== undefined) mustExist(snapshotPath);
-  const subject =
-    snapshotPath === undefined
-      ? { dataDir: options.text('data-dir'), walDir: options.text('wal-dir') }
-      : { snapshotPath };
-  const found = await checkMigration(subject, { disk: nodeDisk, clock: systemClock });
+  const [source] = invocation.arguments;
+  const tools = { disk: nodeDisk, clock: systemClock };
+  const found = await (source === undefined
+    ? checkMigration({ dataDir: options.text('data-dir'), walDir: options.text('wal-dir') }, tools)
+    : withSnapshotArgument(source, terminal, (snapshotPath) => {
+        mustExist(snapshotPath);
+        return checkMigration({ snapshotPath }, tools);
+      }));
   terminal.write(print(migrationCheckRow(found)));
 }
 

@@ -3,10 +3,11 @@ import { BCRYPT_COST, parsePasswordFile } from '../../auth/index.js';
 import { systemClock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { layoutOf } from '../../base/layout.js';
+import { blocksOfPipe } from '../../base/pipes.js';
 import { systemRandom } from '../../base/random.js';
 import { MAX_PASSWORD_FILE_BYTES } from '../../server/services/root-password/initial.js';
 import { resetRootPassword } from '../../server/services/root-password/reset.js';
-import { nodeDisk } from '../../storage/disk.js';
+import { hasCode, nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
@@ -31,7 +32,8 @@ export const reset: Command<UtlContext> = {
     };
     const [dataDir, path] = [required('data-dir'), required('password-file')];
     try {
-      const content = path === '-' ? (terminal.stdin ?? []) : createReadStream(path);
+      const content =
+        path === '-' ? (terminal.stdin ?? []) : (blocksOfPipe(path) ?? createReadStream(path));
       const password = await readPassword(content);
       const handOver = prepareHandOver(layoutOf(dataDir).memberDirectory, '', logger);
       const timeoutMs = options.duration('timeout');
@@ -40,7 +42,8 @@ export const reset: Command<UtlContext> = {
         { disk: nodeDisk, clock: systemClock, random: systemRandom },
       );
     } catch (error) {
-      throw new CommandError(EXIT.error, errorText(error));
+      const what = hasCode(error, 'EISDIR') ? '--password-file: ' : '';
+      throw new CommandError(EXIT.error, what + errorText(error));
     }
     terminal.write('Password updated\n');
   },

@@ -4,6 +4,7 @@ import { restoreSnapshot, snapshotStatus } from '../../recovery/restore/index.js
 import { memberBehind } from '../../recovery/restore/snapshot-file.js';
 import { restoreMemberDirectory, salvageSnapshot } from '../../recovery/salvage/index.js';
 import { nodeDisk } from '../../storage/disk.js';
+import { checkSnapshotTarget } from '../etcdctl/file-errors.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
@@ -129,6 +130,7 @@ const salvage: Command<UtlContext> = {
     const path = onlyFile(invocation, 'salvage');
     const dataDir = options.text('data-dir');
     if (dataDir === '') throw new UsageError('--data-dir is required');
+    checkSnapshotTarget(path, EXIT.error);
     const { revision, isExact, notes } = await salvageSnapshot(
       path,
       { dataDir, walDir: options.text('wal-dir'), skipsGaps: options.boolean('skip-gaps') },

@@ -1,4 +1,5 @@
 /** Finds out what the argument of a command names, and makes a snapshot readable. */
+
 import { existsSync, rmSync } from 'node:fs';
 import { mkdtemp, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,7 +7,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import {
   BackupError,
+  type BackupStorage,
   copyPlain,
+  findSnapshotIn,
   isSingleObject,
   isUrl,
   openStorage,
@@ -16,7 +19,9 @@ import {
   sourceFileAt,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { escapeInvisible } from '../../base/invisible.js';
 import { shellLine } from '../../base/shell-line.js';
+import { reasonOf } from '../../base/system-errors.js';
 import { salvageCommand } from '../../recovery/restore/snapshot-file.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
@@ -66,7 +71,8 @@ export async function withSnapshotArgument<T>(
   const isDirectory = isPath && (await stat(text)).isDirectory();
   const file = isDirectory ? undefined : await fileNamedBy(text);
   if (file !== undefined) return withPlainFile(file, tmpdir(), terminal, work);
-  for (const part of await bothPartsOf(isPath ? pathToFileURL(text).href : text)) {
+  const parts = await bothPartsOf(isPath ? pathToFileURL(text).href : text);
+  for (const part of parts) {
     if ((await readCatalog(part, systemClock).catch(() => [])).length === 0) continue;
     const list = shellLine('etcdutl', 'backup', 'list', text);
     throw new CommandError(
@@ -74,24 +80,56 @@ export async function withSnapshotArgument<T>(
       `${text} is a backup, not a snapshot file. Begin with: ${list}`,
     );
   }
-  if (isPath) return work(text);
+  const problem = await describeSnapshotDirectory(text, parts);
+  if (problem !== undefined) throw new CommandError(EXIT.error, problem);
+  if (isPath) throw new CommandError(EXIT.error, `read ${text}: is a directory`);
   throw new CommandError(EXIT.error, `there is no snapshot file at ${text}`);
 }
 
-/** Gives `work` the path of the file, or of a temporary copy if it is compressed or in a bucket. */
+/** What to say if a location without a backup has snapshot files. */
+export async function describeSnapshotDirectory(
+  location: string,
+  parts: readonly BackupStorage[],
+): Promise<string | undefined> {
+  // Only the part without encryption lists foreign files.
+  const plain = parts.find((part) => part.listAll !== undefined);
+  const name = plain && (await findSnapshotIn(plain).catch(() => undefined));
+  if (name === undefined) return undefined;
+  return `${location} is a directory with snapshot files, not a backup. Name one of its files, such as ${escapeInvisible(name)}`;
+}
+
+/** Gives `work` the path of the file, or of a temporary copy if it is compressed, a pipe or in a bucket. */
 export async function withPlainFile<T>(
   file: SourceFile,
   parent: string,
   terminal: Interrupts,
   work: (path: string) => Promise<T>,
 ): Promise<T> {
-  // `work` explains a file that cannot be read.
-  const plain = await plainPathOf(file, nodeDisk).catch(() => String(file));
+  const plain = await plainPathOf(file, nodeDisk).catch((error: unknown) => {
+    if (error instanceof BackupError) throw error;
+    // `work` explains a file that cannot be read.
+    return String(file);
+  });
   if (plain !== undefined) return work(plain);
   return withTemporaryDirectory(parent, terminal, async (directory) => {
     const path = join(directory, 'snapshot.db');
     await copyPlain(file, path, nodeDisk);
     return work(path);
+  });
+}
+
+/** @throws CommandError that says how to choose another parent; `flag` is the command's own way */
+export function makeTemporaryDirectory(
+  parent: string,
+  prefix: string,
+  flag?: string,
+): Promise<string> {
+  return mkdtemp(join(parent, prefix)).catch((error: unknown) => {
+    const problem = `cannot make a temporary directory in ${parent}: ${reasonOf(error)}`;
+    throw new CommandError(
+      EXIT.error,
+      `${problem}. Choose another with ${flag ?? 'the variable TMPDIR'}`,
+    );
   });
 }
 
@@ -101,7 +139,7 @@ export async function withTemporaryDirectory<T>(
   terminal: Interrupts,
   work: (directory: string) => Promise<T>,
 ): Promise<T> {
-  const directory = await mkdtemp(join(parent, 'kvorum-source-'));
+  const directory = await makeTemporaryDirectory(parent, 'kvorum-source-');
   const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   const exit = (): never => process.exit(EXIT.interrupted);
   process.once('exit', remove);

@@ -1,7 +1,9 @@
 /** Runs a program as a tree of commander's commands, which grows along the words that are typed. */
+
 import type { ErrorOptions, ParseOptionsResult } from 'commander';
 import { asError } from '../../base/errors.js';
 import { goQuote } from '../../base/go/text.js';
+import { wordSystemErrors } from '../../base/system-errors.js';
 import { PflagCommand, UsageError } from './arguments.js';
 import {
   type Command,
@@ -191,7 +193,7 @@ export class ProgramRun<Context> {
   /** Prints an error and, if the command line is wrong, the usage; returns the exit code. */
   explain(error: unknown): number {
     const { terminal } = this.#host;
-    const { message } = asError(error);
+    const message = wordSystemErrors(asError(error).message, true);
     if (message !== '') terminal.writeError(`Error: ${message}\n`);
     if (error instanceof UsageError) {
       terminal.writeError(`${this.#root.selectedUsage()}\n`);

@@ -1,6 +1,6 @@
 /** Finds the state that `--rev`, `--at` and `--from` name. */
 
-import { rm, stat } from 'node:fs/promises';
+import { access, constants, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -198,7 +198,7 @@ export class Source {
     const until = this.#until;
     const snapshot = await this.snapshot();
     const parent = tempDirectoryOf(this.#options);
-    await stat(parent).catch((error: unknown) => {
+    await access(`${parent}/`, constants.W_OK).catch((error: unknown) => {
       throw new Error(`${openErrorText(parent, error)}. Choose a directory with --temp-dir`);
     });
     await withTemporaryDirectory(parent, this.#terminal, async (directory) => {

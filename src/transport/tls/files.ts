@@ -1,31 +1,27 @@
 import { readFileSync, statSync } from 'node:fs';
+import { isPipe, keptContentOf, readPipeSync } from '../../base/pipes.js';
+import { reasonOf } from '../../base/system-errors.js';
 import { TlsError } from './errors.js';
-
-const READ_FAILURES: Readonly<Record<string, readonly [string, string]>> = {
-  ENOENT: ['open', 'no such file or directory'],
-  EACCES: ['open', 'permission denied'],
-  ENOTDIR: ['open', 'not a directory'],
-  EISDIR: ['read', 'is a directory'],
-};
 
 /** Size limit of a file; revocation lists may be long. */
 export const MAX_FILE_BYTES = 64 * 1024 * 1024;
 
 /**
- * The content of a file.
+ * The content of a file, or what a pipe gave at its first reading.
  * @throws TlsError in Go's wording
  */
 export function readTlsFile(path: string): Buffer {
   try {
+    const piped = readPipeSync(path, MAX_FILE_BYTES);
+    if (piped !== undefined) return piped;
     if (statSync(path).size > MAX_FILE_BYTES) {
       throw new TlsError(`${path}: file too large`, { files: [path] });
     }
     return readFileSync(path);
   } catch (error) {
     if (error instanceof TlsError) throw error;
-    const { code = '', message } = error as NodeJS.ErrnoException;
-    const [call, reason] = READ_FAILURES[code] ?? ['open', message];
-    throw new TlsError(`${call} ${path}: ${reason}`, { cause: error, files: [path] });
+    const call = (error as NodeJS.ErrnoException).code === 'EISDIR' ? 'read' : 'open';
+    throw new TlsError(`${call} ${path}: ${reasonOf(error)}`, { cause: error, files: [path] });
   }
 }
 
@@ -37,7 +33,9 @@ export function fileVersions(paths: readonly string[]): string {
   let text = '';
   for (const path of paths) {
     const stat = statSync(path, { throwIfNoEntry: false });
-    if (stat === undefined) text += 'absent;';
+    // A pipe is read only once, although writing to it changes its time.
+    if (stat === undefined ? keptContentOf(path) : !stat.isFile() && isPipe(path)) text += 'pipe;';
+    else if (stat === undefined) text += 'absent;';
     else text += `${stat.dev} ${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs};`;
   }
   return text;

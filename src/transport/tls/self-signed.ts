@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
@@ -46,7 +46,7 @@ export function selfSignedFiles(
   });
   const { cert, key } = selfSignedCertificate(options.hosts, notBeforeMs, notAfterMs);
   try {
-    mkdirSync(options.directory, { recursive: true, mode: 0o700 });
+    makeDirectories(resolve(options.directory));
     // Write each file completely or not at all: the next start would treat incomplete files as valid.
     writeWhole(keyFile, key, 0o600);
     logger.info('created key file', { path: keyFile });
@@ -58,6 +58,18 @@ export function selfSignedFiles(
     });
   }
   return { certFile, keyFile };
+}
+
+/** Node's recursive mkdir reports a read-only file system as a missing directory. */
+function makeDirectories(path: string): void {
+  if (existsSync(path)) return;
+  makeDirectories(dirname(path));
+  try {
+    mkdirSync(path, { mode: 0o700 });
+  } catch (error) {
+    // Another member may have made a common parent meanwhile.
+    if (!existsSync(path)) throw error;
+  }
 }
 
 function writeWhole(path: string, text: string, mode: number): void {

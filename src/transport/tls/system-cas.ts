@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { rootCertificates } from 'node:tls';
+import { MAX_PIPE_BYTES, readPipeSync } from '../../base/pipes.js';
 import { CaPool } from './ca-pool.js';
 import { readTlsFile } from './files.js';
 import { pemBlocks } from './pem.js';
@@ -66,7 +67,7 @@ function readDirectory(directory: string): Buffer[] {
 function readFirst(paths: readonly string[]): Buffer | undefined {
   for (const path of paths) {
     try {
-      return readFileSync(path);
+      return readPipeSync(path, MAX_PIPE_BYTES) ?? readFileSync(path);
     } catch {
       // It is in another place, or nowhere.
     }

@@ -1,7 +1,7 @@
 import { rootCertificates } from 'node:tls';
 import { getProfileName, parseKnownFiles } from '@smithy/core/config';
 import { errorText } from '../../../base/errors.js';
-import { nodeDisk, readWholeFile } from '../../../storage/disk.js';
+import { nodeDisk, readFileOrPipe } from '../../../storage/disk.js';
 import { BackupError } from '../../errors.js';
 
 const MAX_CA_BUNDLE_BYTES = 16 << 20;
@@ -119,7 +119,7 @@ async function readCaPool(
 ): Promise<string[] | undefined> {
   if (!bundlePath) return undefined;
   const read = async (path: string): Promise<string> =>
-    Buffer.from(await readWholeFile(nodeDisk, path, MAX_CA_BUNDLE_BYTES)).toString();
+    Buffer.from(await readFileOrPipe(nodeDisk, path, MAX_CA_BUNDLE_BYTES)).toString();
   const bundle = await read(bundlePath).catch((error: unknown) => {
     throw new BackupError(`AWS_CA_BUNDLE cannot be read: ${errorText(error)}`, { cause: error });
   });

@@ -5,7 +5,7 @@ import { withRoom } from '../../../storage/with-room.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
-import { openErrorText } from '../file-errors.js';
+import { checkSnapshotTarget, openErrorText } from '../file-errors.js';
 import type { Session } from '../session.js';
 
 /** The size of the SHA-256 after the pages. The pages' size is a multiple of SECTOR_BYTES. */
@@ -75,6 +75,7 @@ async function runSave(session: Session, invocation: Invocation): Promise<void> 
     const list = `[${endpoints.join(' ')}]`;
     throw failed(`snapshot must be requested to one selected node, not multiple ${list}`);
   }
+  checkSnapshotTarget(path, EXIT.interrupted);
   const part = `${path}.part`;
   const file = await open(part, 'w', 0o600).catch((error: unknown) => {
     throw failed(`could not open ${part} (${openErrorText(part, error)})`);

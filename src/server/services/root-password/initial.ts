@@ -6,12 +6,13 @@ import {
   parsePasswordFile,
   ROOT,
 } from '../../../auth/index.js';
-import { errorText } from '../../../base/errors.js';
+import { asError, errorText } from '../../../base/errors.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Random } from '../../../base/random.js';
 import type { Scope } from '../../../base/scope.js';
 import { shellLine } from '../../../base/shell-line.js';
-import { type Disk, readWholeFile } from '../../../storage/disk.js';
+import { wordSystemErrors } from '../../../base/system-errors.js';
+import { type Disk, readFileOrPipe } from '../../../storage/disk.js';
 import { BootstrapError } from '../../errors.js';
 import { requestTimeoutMs, type ServerOptions } from '../../options.js';
 import type { OwnRequests } from '../../own-requests.js';
@@ -37,10 +38,10 @@ export const MAX_PASSWORD_FILE_BYTES = 4096;
 /** @throws BootstrapError */
 export async function readInitialPassword(path: string, disk: Disk): Promise<string> {
   try {
-    return parsePasswordFile(await readWholeFile(disk, path, MAX_PASSWORD_FILE_BYTES));
+    return parsePasswordFile(await readFileOrPipe(disk, path, MAX_PASSWORD_FILE_BYTES));
   } catch (error) {
     // Somebody may have given the password itself instead of a path.
-    const problem = errorText(error).replace(` '${path}'`, '');
+    const problem = wordSystemErrors(asError(error).message.replace(` '${path}'`, ''));
     throw new BootstrapError(`--initial-root-password-file: ${problem}`);
   }
 }
