@@ -44,6 +44,8 @@ export function wordSystemErrors(message: string, includesAll = false): string {
 /** Why a call failed, without the call and its path: `read-only file system`. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const [[, code = '', text] = []] = error.message.matchAll(NODE_ERROR);
+  const { code = '' } = error as NodeJS.ErrnoException;
+  if (code === 'ENOENT') return 'no such file or directory';
+  const [[, , text] = []] = error.message.matchAll(NODE_ERROR);
   return REASONS[code] ?? text ?? error.message;
 }
