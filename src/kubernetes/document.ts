@@ -35,9 +35,14 @@ export interface YamlDocument {
 /** Shows a stored value as YAML. Works for any bytes. */
 export function toDocument(value: Uint8Array, options: DocumentOptions): YamlDocument {
   const { previous, showsSecrets } = options;
-  if (showsSecrets) return new Description(value, options, undefined).write();
+  const document = new Description(
+    value,
+    options,
+    showsSecrets ? undefined : new SecretMasker(),
+  ).write();
+  if (!document.isMasked || previous === undefined) return document;
   const older = new SecretMasker();
-  if (previous !== undefined) new Description(previous, options, older).write();
+  new Description(previous, options, older).write();
   return new Description(value, options, new SecretMasker(older)).write();
 }
 

@@ -65,8 +65,8 @@ const FINALIZER_NAME = /^(?:\.|v:"[\w./-]{1,317}")$/;
 const SECRETS_KEY = /\/(?:registry|kubernetes\.io)\/secrets\//;
 /** An API server may have any `--etcd-prefix`, but other programs have such keys too. */
 const POSSIBLE_SECRETS_KEY = /\/secrets\/[^/]+\/[^/]+$/;
-/** In JSON, also inside a string, in YAML and in CBOR. */
-const SECRET_KIND = /kind[\\"'\s:FJfj]{1,20}Secret/;
+/** In JSON, also inside a string, and in YAML. In CBOR, the letter before the name gives its length. */
+const SECRET_KIND = /kind(?:[\\"'\s:]{1,20}Secret(?:List)?\b|[Ff]Secret|[Jj]SecretList)/;
 const SECRET_DATA = /(?<!meta)data(?![a-z])|stringData/;
 const PROTOBUF_KIND = '\x12\x06Secret';
 

@@ -66,6 +66,8 @@ for (const [what, value] of Object.entries({
 }))
   test(`a Secret in ${what} is masked`, () => assertMasked(Buffer.from(value)));
 
+test('a Secret in CBOR that is no object is masked', () => assertMasked(cbor([full])));
+
 test('below the prefix of Secrets, any value is masked', () => {
   const other = { apiVersion: 'v1', kind: 'Secrat', data: { code: 'sesame' } };
   for (const value of ['sesame', '\0sesame', '{"sesame":1}', '["sesame"]', JSON.stringify(other)])
@@ -103,7 +105,10 @@ test('what identifies a Secret is shown', () => {
 
 test('references to Secrets, and the values of other programs, are not masked', () => {
   const spec = { refs: [{ kind: 'Secret', name: 'db' }] };
-  const annotations = { applied: JSON.stringify({ metadata: {}, spec }) };
+  const annotations = {
+    applied: JSON.stringify({ metadata: {}, spec }),
+    store: '{"kind":"SecretStore","data":[]}',
+  };
   const gateway = json({ apiVersion: 'a.io/v1', kind: 'Gateway', metadata: { annotations }, spec });
   assert.equal(toDocument(gateway, USUAL).isMasked, false);
   assert.equal(showValue(Buffer.from('on'), Buffer.from('/app/secrets/rotation/enabled')), 'on');
