@@ -1,5 +1,6 @@
 import { systemClock } from '../../base/clock.js';
 import { escapeInvisible } from '../../base/invisible.js';
+import { reasonOf } from '../../base/system-errors.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup } from '../framework/command.js';
 import {
@@ -15,7 +16,7 @@ import { parseDays } from './days.js';
 import { itemsOf, parseHolders } from './holders.js';
 import { instructions } from './instructions.js';
 import { DEFAULT_DIRECTORY, dayOf, Plan } from './plan.js';
-import { reasonOf, writeAll } from './writes.js';
+import { isSystemError, writeAll } from './writes.js';
 
 export interface CertsContext {
   readonly terminal: Pick<Terminal, 'write' | 'writeError' | 'environment'>;
@@ -104,10 +105,9 @@ async function carryOut(
     report(plan, await writeAll(plan.writes), terminal);
     return plan;
   } catch (cause) {
-    const reason = reasonOf(cause);
-    if (reason === undefined) throw cause;
+    if (!isSystemError(cause)) throw cause;
     const { path = directory } = cause as NodeJS.ErrnoException;
-    throw new Error(`cannot read ${path}: ${reason}`, { cause });
+    throw new Error(`cannot read ${path}: ${reasonOf(cause)}`, { cause });
   }
 }
 

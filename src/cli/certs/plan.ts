@@ -20,6 +20,7 @@ import { basename, join, parse, resolve } from 'node:path';
 import { goQuote } from '../../base/go/text.js';
 import { invariant } from '../../base/invariant.js';
 import { shellLine } from '../../base/shell-line.js';
+import { reasonOf } from '../../base/system-errors.js';
 import { readCaFile, readKeyPair, readPrivateKey } from '../../transport/index.js';
 import {
   Ca,
@@ -34,7 +35,7 @@ import {
 import { caFilesIn, certificatesIn, checkDirectory, filesOf, isPresent, namesIn } from './files.js';
 import { type Holder, itemsOf, MEMBER_COMMON_NAME } from './holders.js';
 import { caCopyFor, warningsOfCreation, warningsOfRenewal } from './neighbours.js';
-import { reasonOf, type Write } from './writes.js';
+import type { Write } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
 /** Commands on a member's own machine connect through these addresses. */

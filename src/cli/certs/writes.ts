@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { access, link, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { getSystemErrorMap } from 'node:util';
+import { reasonOf } from '../../base/system-errors.js';
 import { hasCode, nodeDisk } from '../../storage/disk.js';
 import { isPresent } from './files.js';
 
@@ -23,11 +23,8 @@ function unlessUnsupported(error: unknown): void {
   if (!isUnsupported(error)) throw error;
 }
 
-/** Such as "read-only file system"; undefined unless it is an error of the system. */
-export function reasonOf(error: unknown): string | undefined {
-  const errno = error instanceof Error && 'errno' in error ? Number(error.errno) : 0;
-  return getSystemErrorMap().get(errno)?.[1];
-}
+export const isSystemError = (error: unknown): boolean =>
+  error instanceof Error && 'syscall' in error;
 
 /**
  * Writes the files in their order. Each appears whole or not at all, for a member that reloads it
@@ -52,8 +49,9 @@ export async function writeAll(writes: readonly Write[]): Promise<string[]> {
 const failureOf =
   (path: string) =>
   (cause: unknown): never => {
+    if (!isSystemError(cause)) throw cause;
     const reason = hasCode(cause, 'EEXIST') ? 'another run has just made it' : reasonOf(cause);
-    throw reason === undefined ? cause : new Error(`cannot write ${path}: ${reason}`, { cause });
+    throw new Error(`cannot write ${path}: ${reason}`, { cause });
   };
 
 async function write({ path, text, isKey }: Write): Promise<void> {

@@ -199,15 +199,15 @@ export class PlanRun {
 }
 
 /** Shows the differences of values, and only their sizes once it has read {@link MAX_PREVIEW_BYTES}. */
-function valuePreview(): (values: Values) => string[] {
+function valuePreview(): (values: Values, key: Buffer) => string[] {
   let leftBytes = MAX_PREVIEW_BYTES;
-  return ([current, wanted]) => {
+  return ([current, wanted], key) => {
     const sizesBytes = [current, wanted].flatMap((value) => value?.length ?? []);
     const totalBytes = sizesBytes.reduce((sum, size) => sum + size, 0);
     if (totalBytes > leftBytes)
       return [`(too large to show: ${sizesBytes.map(formatBytes).join(', then ')})`];
     leftBytes -= totalBytes;
-    return shortDifference(current, wanted);
+    return shortDifference(current, wanted, key);
   };
 }
 

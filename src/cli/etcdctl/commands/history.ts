@@ -251,8 +251,8 @@ async function runHistory(session: Session, invocation: Invocation): Promise<voi
     const versions = withPredecessor({ response, before });
     text = withDetails(text, (index) =>
       invocation.options.boolean('diff')
-        ? differenceOf(versions[index + 1], versions[index] as KeyVersion)
-        : showValue((versions[index] as KeyVersion).value),
+        ? differenceOf(versions[index + 1], versions[index] as KeyVersion, query.key)
+        : showValue((versions[index] as KeyVersion).value, query.key),
     );
   }
   session.print({ ...plainResult(response, Inspect.methods.history, text, { json }), rows });
