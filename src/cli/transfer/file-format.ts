@@ -91,7 +91,7 @@ export class EntryReader {
   }
 
   #take({ text, isNested }: JsonObject): Entry | undefined {
-    const fields = JSON.parse(text) as Fields;
+    const fields = fieldsOf(text);
     if (fields.kvorum_export !== undefined) {
       if (Number(fields.kvorum_export) !== FORMAT) {
         throw new Error(`"kvorum_export" is not ${FORMAT}: a later format needs a newer kvorum`);
@@ -152,6 +152,16 @@ const NO_VALUES =
   'no key has a value, as after --keys-only. If the values are meant to be empty, add --allow-empty-values';
 const OTHER_CODE_PAGE = `the file was converted to another code page, which has changed its text: the first line lacks its ${SIGN}. Export again; in PowerShell, first run: [Console]::OutputEncoding = [Text.UTF8Encoding]::new()`;
 const CUT_OFF = 'the export is cut off here: its last line, with "exported_keys", is missing';
+
+function fieldsOf(text: string): Fields {
+  try {
+    return JSON.parse(text) as Fields;
+  } catch (error) {
+    // V8's message may quote the text, and that may be a Secret.
+    const [place = ''] = / at position \d+/.exec(asError(error).message) ?? [];
+    throw new Error(`the object is not valid JSON${place}`);
+  }
+}
 
 function refuseOthers(fields: Fields, known: readonly string[]): void {
   const other = Object.keys(fields).find((name) => !known.includes(name));

@@ -17,21 +17,23 @@ export type Values = readonly [current: Buffer | undefined, wanted: Buffer | und
 /** Counts keys, and remembers the first ones for a report. */
 export class Tally {
   count = 0;
-  first: Buffer | undefined;
-  readonly #named: { readonly name: string; readonly values: Values | undefined }[] = [];
+  readonly #named: { readonly key: Buffer; readonly values: Values | undefined }[] = [];
 
   add(key: Buffer, values?: Values): void {
-    this.first ??= Buffer.from(key);
-    if (++this.count <= MAX_NAMED_KEYS) this.#named.push({ name: shortKey(key), values });
+    if (++this.count <= MAX_NAMED_KEYS) this.#named.push({ key: Buffer.from(key), values });
+  }
+
+  get first(): Buffer | undefined {
+    return this.#named[0]?.key;
   }
 
   /** Such as `2 keys to create:` and their names, each with the lines of `explain`; empty without keys. */
-  describe(what: string, explain?: (values: Values) => readonly string[]): string {
+  describe(what: string, explain?: (values: Values, key: Buffer) => readonly string[]): string {
     if (this.count === 0) return '';
     const rest = this.count - this.#named.length;
-    const lines = this.#named.flatMap(({ name, values }) => [
-      name,
-      ...((values && explain?.(values)) ?? []).map((line) => `  ${line}`),
+    const lines = this.#named.flatMap(({ key, values }) => [
+      shortKey(key),
+      ...((values && explain?.(values, key)) ?? []).map((line) => `  ${line}`),
     ]);
     if (rest > 0) lines.push(`and ${groupDigits(rest)} more`);
     return `${keysText(this.count)} ${what}:\n${lines.map((line) => `  ${line}\n`).join('')}`;

@@ -130,6 +130,7 @@ describe('a file of keys', () => {
     [responseOf(KVS[0]) + responseOf(KVS[1], KVS[1]), /line 2: no key has a value/],
     ['/shop/a\n3\n', /in place of a JSON object/],
     [firstLine(1) + EXPORT, /line 2: the export is cut off/],
+    ['{"key_text":"a","value_text":hunter2}', /^(?!.*hunter2).*is not valid JSON/],
     ['{"kvorum_export":2}', /newer kvorum/],
     ['['.repeat(100), /nested too deeply/],
     [Buffer.from(EXPORT.replace('✓', '?'), 'latin1'), /not UTF-8/],

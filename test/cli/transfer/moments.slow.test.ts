@@ -292,4 +292,16 @@ describe('an undo', () => {
     assert.ok(!preview.includes(btoa('good code')) && preview.length < 1500);
     assert.doesNotMatch(await store.kvorum(`${undo} --yes`), /good|bad/);
   });
+
+  it('shows nothing of a value that is no object, if it stands among the Secrets', async () => {
+    const key = '/registry/secrets/shop/db';
+    const then = await store.put({ [key]: 'hunter2' });
+    await store.put({ [key]: 'hunter3' });
+    for (const line of [
+      `undo ${key} --rev=${then}`,
+      `history ${key} --diff`,
+      `history ${key} --values`,
+    ])
+      assert.match(await store.kvorum(line), /^(?!.*hunter).*masked, 7 bytes/s, line);
+  });
 });
