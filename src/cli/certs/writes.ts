@@ -24,7 +24,7 @@ function unlessUnsupported(error: unknown): void {
 }
 
 export const isSystemError = (error: unknown): boolean =>
-  error instanceof Error && 'syscall' in error;
+  error instanceof Error && 'errno' in error;
 
 /**
  * Writes the files in their order. Each appears whole or not at all, for a member that reloads it
