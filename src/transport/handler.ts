@@ -40,6 +40,8 @@ export interface MessageSource {
   read(target: Buffer, at: number, count: number): void;
   /** The first fields, if they are known without reading: those before the records of a write's response. */
   readonly head?: Buffer;
+  /** The same message, to be read from its start. Without this, whoever needs it twice has to copy it. */
+  again?(): MessageSource;
   /** Only the response to a unary call can have one. */
   readonly supply?: Supply | undefined;
 }

@@ -15,6 +15,10 @@ export class WatchMessage implements MessageSource {
     this.#events = events;
   }
 
+  again(): WatchMessage {
+    return new WatchMessage(this.#header, this.#id, this.#events);
+  }
+
   read(target: Buffer, at: number, count: number): void {
     if (count === this.length) this.#readAll(target, at);
     else this.#readPart(target, at, count);

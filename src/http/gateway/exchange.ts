@@ -24,6 +24,10 @@ export interface Exchange {
   send(status: number, headers: Readonly<Record<string, string>>, body: string): void;
   /** Starts a response that is sent in pieces. */
   begin(status: number, headers: Readonly<Record<string, string>>): void;
+  /** Whether the client sees where each piece ends, as a chunk of HTTP/1.1. Known after {@link begin}. */
+  readonly isChunked?: boolean;
+  /** If {@link isChunked}: the next pieces, with so many bytes in all, form one chunk. */
+  beginChunk?(sizeBytes: number): void;
   /** Sends a piece. Returns false if the client reads too slowly. */
   write(text: string): boolean;
   end(): void;
@@ -35,12 +39,18 @@ export interface Exchange {
   destroy(): void;
 }
 
+/** RFC 9112 §7.1. */
+const chunkStart = (sizeBytes: number): string => `${sizeBytes.toString(16)}\r\n`;
+
 /** An ordinary request over HTTP/1.1, or over HTTP/2 with Node's compatibility API. */
 export class HttpExchange implements Exchange {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
 
   readonly #clock: Clock;
+  #isChunked = false;
+  /** What is missing of the chunk that {@link beginChunk} has begun. */
+  #chunkLeftBytes = 0;
 
   constructor(request: IncomingMessage, response: ServerResponse, clock: Clock) {
     this.#request = request;
@@ -74,13 +84,32 @@ export class HttpExchange implements Exchange {
 
   begin(status: number, headers: Readonly<Record<string, string>>): void {
     this.#response.writeHead(status, headers);
+    // Node makes a chunk of each write, or, in newer releases, of all writes of one tick. So chunks are framed here.
+    this.#isChunked = this.#response.chunkedEncoding === true;
+    if (this.#isChunked) this.#response.chunkedEncoding = false;
+  }
+
+  get isChunked(): boolean {
+    return this.#isChunked;
+  }
+
+  beginChunk(sizeBytes: number): void {
+    this.#chunkLeftBytes = sizeBytes;
+    this.#response.write(chunkStart(sizeBytes));
   }
 
   write(text: string): boolean {
-    return this.#response.write(text);
+    if (!this.#isChunked || text === '') return this.#response.write(text);
+    const sizeBytes = Buffer.byteLength(text);
+    if (this.#chunkLeftBytes === 0)
+      return this.#response.write(`${chunkStart(sizeBytes)}${text}\r\n`);
+    this.#chunkLeftBytes -= sizeBytes;
+    return this.#response.write(this.#chunkLeftBytes === 0 ? `${text}\r\n` : text);
   }
 
   end(): void {
+    // Node writes the last, empty chunk.
+    if (this.#isChunked) this.#response.chunkedEncoding = true;
     this.#response.end();
   }
 

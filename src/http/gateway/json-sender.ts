@@ -3,6 +3,7 @@ import type { TurnQueue } from '../../base/turn-queue.js';
 import type { MessageType } from '../../proto/json/message-type.js';
 import { JsonPrinter } from '../../proto/json/proto-to-json.js';
 import {
+  bytesOf,
   type MemoryBudget,
   MemoryShare,
   type Message,
@@ -43,8 +44,23 @@ class OutgoingMessage {
   readonly #isLine: boolean;
   readonly #printer: JsonPrinter;
   #hasBegun = false;
+  /** For a line that is one chunk of several parts: a second reading, which counts the chunk's bytes first. */
+  rehearsal: OutgoingMessage | undefined;
+  /** The size of the text so far; counted only in a rehearsal. */
+  textBytes = 0;
+  readonly #partLength: number;
 
-  constructor(type: MessageType, message: Message, isLine: boolean) {
+  /** A line of a stream as one chunk. Clients such as etcd3gw parse each chunk as a whole JSON text. */
+  static asChunk(type: MessageType, message: Message): OutgoingMessage {
+    if (message.length <= SMALL_BYTES) return new OutgoingMessage(type, message, true, Infinity);
+    const first = Buffer.isBuffer(message) ? message : (message.again?.() ?? bytesOf(message));
+    const outgoing = new OutgoingMessage(type, Buffer.isBuffer(first) ? first : message, true);
+    outgoing.rehearsal = new OutgoingMessage(type, first, true);
+    return outgoing;
+  }
+
+  constructor(type: MessageType, message: Message, isLine: boolean, partLength = PART_LENGTH) {
+    this.#partLength = partLength;
     this.heldBytes = heldBytesOf(message);
     this.supply = supplyOf(message);
     this.supply?.retain();
@@ -61,14 +77,14 @@ class OutgoingMessage {
   next(): string {
     let text = this.#hasBegun || !this.#isLine ? '' : '{"result":';
     this.#hasBegun = true;
-    while (!this.isSent && text.length < PART_LENGTH) {
-      if (this.#printer.needsMore) {
+    while (!this.isSent && text.length < this.#partLength) {
+      if (this.#printer.needsMore && !this.#fields.isAtEnd) {
         this.awaited = this.#fields.prepare();
         if (this.awaited !== undefined) break;
         const fields = this.#fields.next();
         this.#printer.add(fields, !this.#fields.isAtEnd);
       }
-      text += this.#printer.next(PART_LENGTH - text.length);
+      text += this.#printer.next(this.#partLength - text.length);
     }
     return this.isSent && this.#isLine ? `${text}}\n` : text;
   }
@@ -112,7 +128,10 @@ export class JsonSender {
    */
   send(type: MessageType, message: Message, isLine: boolean): boolean {
     if (this.#isClosed) return true;
-    this.#waiting.push(new OutgoingMessage(type, message, isLine));
+    const isChunk = isLine && this.#exchange.isChunked === true;
+    this.#waiting.push(
+      isChunk ? OutgoingMessage.asChunk(type, message) : new OutgoingMessage(type, message, isLine),
+    );
     this.#hold(heldBytesOf(message));
     if (!this.#isWaiting) this.#pump();
     return this.isIdle;
@@ -160,6 +179,10 @@ export class JsonSender {
         this.#planNextTurn();
         return;
       }
+      if (next.rehearsal !== undefined) {
+        left -= this.#rehearse(next, next.rehearsal);
+        continue;
+      }
       const text = next.next();
       left -= text.length;
       if (next.isSent) {
@@ -171,6 +194,17 @@ export class JsonSender {
       if (text !== '' && !this.#exchange.write(text)) this.#awaitClient();
       if (this.#isWaiting) return;
     }
+  }
+
+  /** Counts a part of the text and drops it, so that the whole is never in memory. Returns its length. */
+  #rehearse(message: OutgoingMessage, rehearsal: OutgoingMessage): number {
+    const text = rehearsal.next();
+    rehearsal.textBytes += Buffer.byteLength(text);
+    if (rehearsal.isSent) {
+      message.rehearsal = undefined;
+      this.#exchange.beginChunk?.(rehearsal.textBytes);
+    }
+    return text.length;
   }
 
   /** For a later turn, the disk or the client. */
