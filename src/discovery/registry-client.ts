@@ -7,7 +7,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { splitEndpoint } from '../base/go/endpoint.js';
-import { grpcRoute } from '../base/go/proxy.js';
+import { grpcRoutes } from '../base/go/proxy.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { Auth, KV, Watch, type WatchResponse } from '../proto/generated/etcdserverpb.js';
@@ -43,9 +43,11 @@ export class RegistryClient implements Registry {
       'grpc.keepalive_timeout_ms': config.keepaliveTimeoutMs,
     };
     let tls: TlsClient | undefined;
-    this.#clients = config.endpoints.map((endpoint) => {
-      const { target, isSecure } = parseEndpoint(endpoint, usesTls(config));
-      const route = grpcRoute(target, process.env);
+    const ways = config.endpoints.flatMap((endpoint) => {
+      const server = parseEndpoint(endpoint, usesTls(config));
+      return grpcRoutes(server.target, process.env).map((route) => ({ ...server, route }));
+    });
+    this.#clients = ways.map(({ target, isSecure, route }) => {
       const options = { ...keepalive, ...route.options };
       if (!isSecure) return new Client(route.target, credentials.createInsecure(), options);
       tls ??= tlsClientOf(config);
@@ -148,7 +150,10 @@ export class RegistryClient implements Registry {
         this.#preferred = (this.#preferred + attempt) % this.#clients.length;
         return answer;
       } catch (error) {
-        const isUnreachable = (error as ServiceError).code === status.UNAVAILABLE;
+        const { code } = error as ServiceError;
+        // A firewall drops packets in silence, and that takes all the time. The next call begins elsewhere.
+        if (code === status.DEADLINE_EXCEEDED) this.#preferred += attempt + 1;
+        const isUnreachable = code === status.UNAVAILABLE;
         if (!isUnreachable || attempt >= this.#clients.length - 1) throw error;
       }
     }

@@ -1,9 +1,11 @@
-import { lookup } from 'node:dns/promises';
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest } from 'node:http';
-import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from 'node:https';
-import { isIP } from 'node:net';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { connect as connectPlain } from 'node:net';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { systemClock } from '../base/clock.js';
+import { dialing, requestOver } from '../base/go/http-client.js';
+import { type Attempt, PROBE_AFTER_MS, resolveAll } from '../base/go/net.js';
+import { PeerDialer } from './dialer.js';
 import { NameLookup } from './name-lookup.js';
 import type { PeerUrl } from './peer-url.js';
 
@@ -38,66 +40,60 @@ export interface PeerConnector {
  * request is being sent.
  */
 const IDLE_TIMEOUT_MS = 4000;
-/** How long to try each address of a name but the last. Node's 250 ms are too short between continents. */
-const ATTEMPT_TIMEOUT_MS = 400;
+const POOL = { keepAlive: true, keepAliveMsecs: PROBE_AFTER_MS, timeout: IDLE_TIMEOUT_MS };
 
-/** {@link PeerConnector} with Node's HTTP client. */
+/** {@link PeerConnector} with Node's HTTP client. It resumes no TLS sessions, which would skip the check of the server. */
 export class NodePeerConnector implements PeerConnector {
   readonly #tls: PeerTls;
-  readonly #localAddress: string | undefined;
-  readonly #httpAgent = new HttpAgent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS });
+  readonly #dialer: PeerDialer;
+  readonly #httpAgent = dialing(new HttpAgent(POOL));
   #httpsAgent: HttpsAgent | undefined;
-  readonly #names = new NameLookup({
-    clock: systemClock,
-    resolve: (name, options) => lookup(name, { ...options, all: true }),
-  });
 
   /** `localAddress` is the source address of this machine's connections. */
-  constructor(tls: PeerTls = () => ({}), localAddress?: string) {
+  constructor(tls: PeerTls = () => ({}), localAddress?: string, environment = process.env) {
+    const clock = systemClock;
+    const { resolve } = new NameLookup({ clock, resolve: resolveAll });
     this.#tls = tls;
-    this.#localAddress = localAddress;
+    this.#dialer = new PeerDialer(localAddress, { clock, resolve, environment });
   }
 
-  request(request: ConnectorRequest): ClientRequest {
-    const { url, method, path, headers, reuseConnection } = request;
-    const options = { ...this.#targetOf(url), method, path, headers };
-    if (url.isSecure) {
-      const settings = { keepAlive: true, timeout: IDLE_TIMEOUT_MS };
-      if (reuseConnection) this.#httpsAgent ??= dialingAgent(settings);
-      const agent = reuseConnection ? this.#httpsAgent : dialingAgent({});
-      const secure = httpsRequest({ ...options, ...this.#tls(url), agent });
-      return secure.on('error', (error) => explainClosedConnection(secure, error));
+  request({ url, method, path, headers, reuseConnection }: ConnectorRequest): ClientRequest {
+    const { socketPath, host, port } = url;
+    const target = socketPath === undefined ? { host, port } : { socketPath };
+    const options = { ...target, method, path, headers };
+    if (!url.isSecure) {
+      const agent = reuseConnection ? this.#httpAgent : dialing(new HttpAgent());
+      return requestOver(this.#opener(url), httpRequest, { ...options, agent });
     }
-    return httpRequest({ ...options, agent: reuseConnection ? this.#httpAgent : false });
+    const { dial = connect } = this.#tls(url);
+    const agent = reuseConnection ? this.#securePool() : dialing(new HttpsAgent());
+    const secure = requestOver(this.#opener(url, dial), httpsRequest, { ...options, agent });
+    return secure.on('error', (error) => explainClosedConnection(secure, error));
   }
 
-  #targetOf({ socketPath, host, port }: PeerUrl) {
-    if (socketPath !== undefined) return { socketPath };
-    const target = {
-      host,
-      port,
-      lookup: this.#names.lookup,
-      autoSelectFamilyAttemptTimeout: ATTEMPT_TIMEOUT_MS,
+  #securePool(): HttpsAgent {
+    this.#httpsAgent ??= dialing(new HttpsAgent(POOL));
+    return this.#httpsAgent;
+  }
+
+  #opener(url: PeerUrl, secure?: PeerTlsOptions['dial']): Attempt {
+    const { socketPath: path, host } = url;
+    return async (signal) => {
+      if (path !== undefined) return secure?.({ path }) ?? connectPlain(path);
+      const socket = await this.#dialer.dial(url, signal);
+      try {
+        return secure?.({ socket, host }) ?? socket;
+      } catch (error) {
+        socket.destroy();
+        throw error;
+      }
     };
-    const localAddress = this.#localAddress;
-    // Use only addresses of the same family as the source address.
-    return localAddress === undefined
-      ? target
-      : { ...target, localAddress, family: isIP(localAddress) };
   }
 
   close(): void {
     this.#httpAgent.destroy();
     this.#httpsAgent?.destroy();
   }
-}
-
-/** An agent that connects with the `dial` of each request. It resumes no sessions, which would skip the check. */
-function dialingAgent(options: AgentOptions): HttpsAgent {
-  return Object.assign(new HttpsAgent(options), {
-    createConnection: ({ dial = connect, ...target }: ConnectionOptions & PeerTlsOptions) =>
-      dial(target),
-  });
 }
 
 /**

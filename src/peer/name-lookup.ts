@@ -1,16 +1,14 @@
-import type { LookupAddress, LookupOptions } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import type { LookupAddress } from 'node:dns';
 import type { Clock } from '../base/clock.js';
+import type { Resolve } from '../base/go/net.js';
 
 /** If the system takes longer than this to resolve a name, the last known addresses are used. */
 const PATIENCE_MS = 500;
 
-export type ResolveName = (name: string, options: LookupOptions) => Promise<LookupAddress[]>;
-
 export interface NameLookupDependencies {
   readonly clock: Clock;
   /** Asks the system for all addresses of a name. */
-  readonly resolve: ResolveName;
+  readonly resolve: Resolve;
 }
 
 /**
@@ -21,34 +19,22 @@ export interface NameLookupDependencies {
  */
 export class NameLookup {
   readonly #clock: Clock;
-  readonly #resolve: ResolveName;
-  readonly #known = new Map<string, LookupAddress[]>();
-  readonly #pending = new Map<string, Promise<LookupAddress[]>>();
+  readonly #resolve: Resolve;
+  readonly #known = new Map<string, readonly LookupAddress[]>();
+  readonly #pending = new Map<string, Promise<readonly LookupAddress[]>>();
 
   constructor({ clock, resolve }: NameLookupDependencies) {
     this.#clock = clock;
     this.#resolve = resolve;
   }
 
-  /** For the option `lookup` of a socket. */
-  readonly lookup: LookupFunction = (name, options, callback) => {
-    this.#addressesOf(name, options).then(
-      (addresses) => {
-        const [first] = addresses;
-        if (options.all === true) callback(null, addresses);
-        else callback(null, first?.address ?? '', first?.family);
-      },
-      (error: NodeJS.ErrnoException) => callback(error, []),
-    );
-  };
-
-  async #addressesOf(name: string, options: LookupOptions): Promise<LookupAddress[]> {
-    const key = `${name} ${options.family ?? 0}`;
-    const query = this.#pending.get(key) ?? this.#ask(key, name, options);
+  readonly resolve: Resolve = async (name, family) => {
+    const key = `${name} ${family}`;
+    const query = this.#pending.get(key) ?? this.#ask(key, name, family);
     const known = this.#known.get(key);
     if (known === undefined) return await query;
     let cancel = (): void => {};
-    const patience = new Promise<LookupAddress[]>((resolve) => {
+    const patience = new Promise<readonly LookupAddress[]>((resolve) => {
       cancel = this.#clock.setTimeout(() => resolve(known), PATIENCE_MS);
     });
     try {
@@ -56,10 +42,10 @@ export class NameLookup {
     } finally {
       cancel();
     }
-  }
+  };
 
-  #ask(key: string, name: string, options: LookupOptions): Promise<LookupAddress[]> {
-    const query = this.#resolve(name, options)
+  #ask(key: string, name: string, family: number): Promise<readonly LookupAddress[]> {
+    const query = this.#resolve(name, family)
       .then((addresses) => {
         this.#known.set(key, addresses);
         return addresses;

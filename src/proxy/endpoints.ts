@@ -1,4 +1,5 @@
-import { connect } from 'node:net';
+import { errorText } from '../base/errors.js';
+import { dial, within } from '../base/go/net.js';
 import type { Logger } from '../base/logger.js';
 import { splitHostPort } from '../config/urls.js';
 import {
@@ -47,18 +48,14 @@ export async function discoverEndpoints(
 }
 
 /** Returns why a server is not accepted; undefined if it is. */
-function problemOf({ url, host, port }: DiscoveredEndpoint): Promise<string | undefined> {
-  if (!url.startsWith('https:')) return Promise.resolve(`${url} is insecure`);
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: REACH_TIMEOUT_MS });
-    const finish = (problem: string | undefined): void => {
-      socket.destroy();
-      resolve(problem);
-    };
-    socket.once('connect', () => finish(undefined));
-    socket.once('timeout', () => finish(`${url}: i/o timeout`));
-    socket.once('error', (error) => finish(`${url}: ${error.message}`));
-  });
+async function problemOf({ url, host, port }: DiscoveredEndpoint): Promise<string | undefined> {
+  if (!url.startsWith('https:')) return `${url} is insecure`;
+  try {
+    (await within(REACH_TIMEOUT_MS, (signal) => dial({ host, port }, { signal }))).destroy();
+    return undefined;
+  } catch (error) {
+    return `${url}: ${errorText(error)}`;
+  }
 }
 
 /** Parses `host:port`; undefined if it is invalid. */

@@ -1,5 +1,5 @@
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
-import { grpcRoute } from '../base/go/proxy.js';
+import { grpcRoutes } from '../base/go/proxy.js';
 import { EXPORT_PATH } from './otlp.js';
 import { type Collector, CollectorUnreachableError } from './span-queue.js';
 
@@ -15,6 +15,8 @@ const identity = (bytes: Buffer): Buffer => bytes;
 export class GrpcCollector implements Collector {
   readonly #address: string;
   #client: Client | undefined;
+  /** Counts the changes of the route. */
+  #turn = 0;
 
   constructor(address: string) {
     this.#address = address;
@@ -22,11 +24,17 @@ export class GrpcCollector implements Collector {
 
   send(request: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { target, options: channel } = grpcRoute(this.#address, process.env);
+      const routes = grpcRoutes(this.#address, process.env);
+      const { target, options: channel } = routes[this.#turn % routes.length] ?? routes[0];
       // Throws for an invalid address.
       this.#client ??= new Client(target, credentials.createInsecure(), channel);
       const options = { deadline: Date.now() + TIMEOUT_MS };
       const answered = (error: ServiceError | null): void => {
+        if (error !== null && UNREACHABLE.has(error.code) && routes.length > 1) {
+          this.close();
+          this.#client = undefined;
+          this.#turn++;
+        }
         if (error === null) resolve();
         else
           reject(

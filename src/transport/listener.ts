@@ -1,9 +1,11 @@
 import { lstatSync } from 'node:fs';
 import { unlink } from 'node:fs/promises';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
 import { type Clock, systemClock } from '../base/clock.js';
+import { probeWhenIdle } from '../base/go/net.js';
 import { LimitedLog } from '../base/limited-log.js';
 import type { Logger } from '../base/logger.js';
+import { systemNames } from '../base/system-names.js';
 import type { ConnectionLimit } from './connection-limit.js';
 import { HpackDecoder, HpackError } from './http2/hpack/decoder.js';
 import type { HeaderField } from './http2/hpack/header-field.js';
@@ -67,14 +69,6 @@ const FIRST_REQUEST_TIMEOUT_MS = 50;
 /** A connection without any data is closed after this time. */
 export const FIRST_BYTES_TIMEOUT_MS = 60_000;
 /**
- * A machine that vanishes does not close its connections, so the system sends TCP keepalive probes
- * to silent clients. etcd begins after 30 s and waits 4 minutes for an answer. With Node, the
- * system waits only 10 s, and an interruption of that length closes the connections that are probed
- * meanwhile. So we probe seldom, but before load balancers forget a silent connection, some of them
- * after 4 minutes.
- */
-export const TCP_KEEPALIVE = { keepAlive: true, keepAliveInitialDelay: 180_000 };
-/**
  * Connections that may wait to be accepted: as many as the system allows (`net.core.somaxconn`), as in Go. Beyond
  * Node's 511, clients that return together would wait for seconds, or be refused on a Unix socket.
  */
@@ -93,8 +87,9 @@ export async function listen(
   const connections = new Set<Socket>();
   const sort = sorter(options, dependencies);
   const log = new LimitedLog({ clock, logger });
-  const server = createServer({ noDelay: true, ...TCP_KEEPALIVE }, (socket) => {
+  const server = createServer({ noDelay: true }, (socket) => {
     if (limit !== undefined && !admit(socket, limit, log)) return;
+    probeWhenIdle(socket);
     if (isBackground) socket.unref();
     connections.add(socket);
     socket.once('close', () => connections.delete(socket));
@@ -204,13 +199,14 @@ function sortPlaintext(first: Buffer, handlers: ConnectionHandlers): ConnectionH
  * Reads until `choose` returns a receiver, which then gets the connection with all data still unread. Call
  * the returned function to ask `choose` again.
  */
-function awaitFirstBytes(
+export function awaitFirstBytes(
   socket: Socket,
   choose: (first: Buffer) => ConnectionHandler | undefined,
+  timeoutMs = FIRST_BYTES_TIMEOUT_MS,
 ): () => void {
   let isOver = false;
   let first: Buffer = Buffer.alloc(0);
-  const timer = setTimeout(() => socket.destroy(), FIRST_BYTES_TIMEOUT_MS);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
   // The socket, not this timer, decides whether the process stays alive.
   timer.unref();
   const onReadable = (): void => {
@@ -251,10 +247,17 @@ async function bind(server: Server, options: ListenerOptions): Promise<void> {
   }
 }
 
-function tryToBind(
+/** As in Go, no host and 0.0.0.0 mean all IPv4 and IPv6 addresses, and a name means its IPv4 address if it has one. */
+export async function hostToBind(host: string): Promise<string | undefined> {
+  if (host === '' || host === '0.0.0.0') return undefined;
+  return isIP(host) === 0 ? (await systemNames.addresses(host))[0] : host;
+}
+
+async function tryToBind(
   server: Server,
   { address, sharesPort = false }: ListenerOptions,
 ): Promise<void> {
+  const host = address.kind === 'tcp' ? await hostToBind(address.address) : undefined;
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     const bound = (): void => {
@@ -265,8 +268,6 @@ function tryToBind(
       server.listen(address.path, BACKLOG, bound);
       return;
     }
-    // As in Go, 0.0.0.0 means all IPv4 and IPv6 addresses.
-    const host = address.address === '0.0.0.0' ? undefined : address.address;
     const options = { port: address.port, host, reusePort: sharesPort, backlog: BACKLOG };
     server.listen(options, bound);
   });

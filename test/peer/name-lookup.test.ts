@@ -13,13 +13,7 @@ test('a name whose lookup hangs is asked for once, and the last known addresses 
     clock,
     resolve: () => new Promise((resolve, reject) => void answers.push({ resolve, reject })),
   });
-  const find = () =>
-    new Promise<string>((resolve) => {
-      names.lookup('c.example', { all: true }, (error, found) => {
-        const addresses = Array.isArray(found) ? found.map((one) => one.address) : [found];
-        resolve(error?.message ?? addresses.join());
-      });
-    });
+  const find = async () => (await names.resolve('c.example', 0)).map((one) => one.address).join();
   const first = [find(), find()];
   assert.equal(answers.length, 1);
   answers[0]?.resolve([address('10.0.0.1')]);

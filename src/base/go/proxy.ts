@@ -64,8 +64,8 @@ export interface GrpcRoute {
 
 /**
  * The way to a gRPC server. As in Go, https_proxy counts also without TLS. grpc-js does not choose,
- * since it has other rules; the two variables of its own are honoured. HTTPS_PROXY does not count:
- * deployments set it for their backup, and rely on reaching a collector directly.
+ * since it has other rules; the two variables of its own are honoured. HTTPS_PROXY does not count
+ * here, but in {@link grpcRoutes}.
  */
 export function grpcRoute(target: string, environment: NodeJS.ProcessEnv): GrpcRoute {
   const direct = { target, options: { 'grpc.enable_http_proxy': 0 } };
@@ -88,4 +88,19 @@ export function grpcRoute(target: string, environment: NodeJS.ProcessEnv): GrpcR
       ...(username && { 'grpc.http_connect_creds': percentDecode(`${username}:${password}`) }),
     },
   };
+}
+
+/**
+ * The ways to a gRPC server, in the order in which to try them. HTTPS_PROXY is only a second choice: deployments set it
+ * for their backup, and rely on reaching other servers directly. With `isDirectFirst`, so are the other variables.
+ */
+export function grpcRoutes(
+  target: string,
+  environment: NodeJS.ProcessEnv,
+  isDirectFirst = false,
+): [GrpcRoute, ...GrpcRoute[]] {
+  const first = grpcRoute(target, isDirectFirst ? {} : environment);
+  const https_proxy = environment.HTTPS_PROXY || environment.https_proxy;
+  const second = grpcRoute(target, { ...environment, https_proxy });
+  return second.target === first.target ? [first] : [first, second];
 }

@@ -52,6 +52,8 @@ export interface ConnectionOptions {
   readonly maxReceiveBytes: number;
   /** Undefined: only endpoints whose scheme says so get TLS, with the system's CAs. */
   readonly tls: TlsSettings | undefined;
+  /** Called with the reason if the proxy of the environment was passed over. */
+  readonly onDirect?: (reason: string) => void;
 }
 
 const DEFAULT_MAXIMUM_REQUEST_BYTES = 2 * 1024 * 1024;

@@ -1,6 +1,6 @@
 import { type ClientRequest, get } from 'node:http';
-import { connect, type Socket } from 'node:net';
-import { parseEndpoint } from './grpc/endpoint.js';
+import { hostOf, parseEndpoint } from './grpc/endpoint.js';
+import { reach } from './grpc/route.js';
 import { dialTls } from './grpc/tls-socket.js';
 import type { Session } from './session.js';
 
@@ -11,14 +11,15 @@ const MAX_ANSWER_CHARACTERS = 65_536;
 export async function getText(endpoint: string, path: string, session: Session): Promise<string> {
   const { address, secure } = parseEndpoint(endpoint);
   const tls = await session.tlsSettings();
-  const createConnection = (): Socket =>
-    (secure ?? tls !== undefined)
-      ? dialTls(address, tls ?? { client: undefined, serverName: undefined }, 'http/1.1')
-      : connect(address);
   try {
+    // The way of the gRPC calls, which are known to arrive.
+    const plain = await reach(address, { timeoutMs: session.commandTimeoutMs });
+    const settings = tls ?? { client: undefined, serverName: undefined };
+    const target = { host: hostOf(address), socket: plain };
+    const socket = (secure ?? tls !== undefined) ? dialTls(target, settings, 'http/1.1') : plain;
     const request = get({
       path,
-      createConnection,
+      createConnection: () => socket,
       ...(address.kind === 'tcp' && { host: address.host, port: address.port }),
       signal: AbortSignal.timeout(session.commandTimeoutMs),
     });

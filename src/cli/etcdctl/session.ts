@@ -33,6 +33,7 @@ export class Session {
   readonly promptsLikeEtcd: boolean;
   readonly #checkEnvironment: () => void;
   readonly #open = new Set<Connection>();
+  #hasWarnedOfProxy = false;
   #printer: Printer | undefined;
   #prepared: Promise<void> | undefined;
   #endpoints: Promise<string[]> | undefined;
@@ -177,9 +178,16 @@ export class Session {
       keepaliveTimeoutMs: options.duration('keepalive-timeout'),
       maxRequestBytes: options.integer('max-request-bytes'),
       maxReceiveBytes: options.integer('max-recv-bytes'),
+      onDirect: (reason) => this.#warnOfProxy(reason),
     });
     this.#open.add(connection);
     return connection;
+  }
+
+  #warnOfProxy(reason: string): void {
+    if (this.#hasWarnedOfProxy) return;
+    this.#hasWarnedOfProxy = true;
+    this.terminal.writeError(`Warning: ${reason}. Connected directly; add the host to NO_PROXY.\n`);
   }
 
   /** Undefined: only endpoints whose scheme says so get TLS. */

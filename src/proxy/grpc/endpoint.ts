@@ -1,5 +1,6 @@
 import { Client, connectivityState, credentials } from '@grpc/grpc-js';
 import { splitEndpoint } from '../../base/go/endpoint.js';
+import { type GrpcRoute, grpcRoutes } from '../../base/go/proxy.js';
 import { DialerCredentials } from '../../transport/grpc-js-credentials.js';
 import type { TlsConnector } from '../../transport/index.js';
 
@@ -41,7 +42,10 @@ export class Endpoint {
   /** `http://host:port` or `https://…`; `unix:path` for a Unix socket. */
   readonly url: string;
   readonly tls: TlsConnector | undefined;
-  readonly #target: string;
+  /** The direct way, and the one through the proxy of the environment if there is one. The first is in use. */
+  #routes: [GrpcRoute, ...GrpcRoute[]];
+  /** The client of the other route, while the one in use has no connection. */
+  #rival: Client | undefined;
   readonly #host: string | undefined;
   readonly #options: EndpointOptions;
   readonly #onReady: () => void;
@@ -57,9 +61,10 @@ export class Endpoint {
     const { address, isUnix, isSecure } = splitEndpoint(options.text);
     if (isSecure === undefined) this.tls = tls;
     else this.tls = isSecure ? (tls ?? defaultTls) : undefined;
-    this.#target = `${isUnix ? 'unix' : 'dns'}:${address}`;
+    const target = `${isUnix ? 'unix' : 'dns'}:${address}`;
+    this.#routes = grpcRoutes(target, process.env, true);
     this.#host = isUnix ? undefined : address.replace(/:\d*$/, '').replace(/^\[|\]$/g, '');
-    this.url = isUnix ? this.#target : `${this.tls === undefined ? 'http' : 'https'}://${address}`;
+    this.url = isUnix ? target : `${this.tls === undefined ? 'http' : 'https'}://${address}`;
     this.#options = options;
     this.#onReady = onReady;
     this.#client = this.#connect();
@@ -76,6 +81,7 @@ export class Endpoint {
   close(): void {
     this.#isClosed = true;
     this.#nextClient?.close();
+    this.#rival?.close();
     this.#client.close();
   }
 
@@ -86,20 +92,38 @@ export class Endpoint {
     this.#nextClient = next;
     next.waitForReady(Number.POSITIVE_INFINITY, (error) => {
       if (error !== undefined || this.#isClosed) return;
-      const former = this.#client;
-      this.#client = next;
       this.#nextClient = undefined;
-      this.#calls = 0;
-      // This is a change of state, so `#follow` is called and tracks the new client.
-      former.close();
+      this.#changeTo(next);
     });
   }
 
-  #connect(): Client {
+  /** Tries the other route as well, and changes to it if it connects first. */
+  #tryOtherRoute(): void {
+    const [current, other] = this.#routes;
+    if (other === undefined || this.#rival !== undefined) return;
+    const rival = this.#connect(other);
+    this.#rival = rival;
+    rival.waitForReady(Number.POSITIVE_INFINITY, (error) => {
+      if (error !== undefined || this.#isClosed || this.#rival !== rival) return;
+      this.#routes = [other, current];
+      this.#rival = undefined;
+      this.#changeTo(rival);
+    });
+  }
+
+  #changeTo(next: Client): void {
+    const former = this.#client;
+    this.#client = next;
+    this.#calls = 0;
+    // This is a change of state, so `#follow` is called and tracks the new client.
+    former.close();
+  }
+
+  #connect(route = this.#routes[0]): Client {
     const { keepaliveTimeMs, keepaliveTimeoutMs } = this.#options;
     const dial = this.tls?.dialer(this.#host);
     const channel = dial === undefined ? credentials.createInsecure() : new DialerCredentials(dial);
-    return new Client(this.#target, channel, {
+    return new Client(route.target, channel, {
       // The proxy itself limits the size of requests.
       'grpc.max_send_message_length': -1,
       'grpc.max_receive_message_length': this.#options.maxReceiveBytes || -1,
@@ -110,8 +134,7 @@ export class Endpoint {
       'grpc.service_config_disable_resolution': 1,
       // Otherwise a new client would use the connection of the one that it replaces.
       'grpc.use_local_subchannel_pool': 1,
-      // Like etcd's clients, ignore proxy settings in the environment: they are for web traffic.
-      'grpc.enable_http_proxy': 0,
+      ...route.options,
       ...(keepaliveTimeMs > 0
         ? {
             'grpc.keepalive_time_ms': Math.max(keepaliveTimeMs, MIN_KEEPALIVE_TIME_MS),
@@ -128,7 +151,11 @@ export class Endpoint {
     const channel = this.#client.getChannel();
     const state = channel.getConnectivityState(true);
     this.isReady = state === connectivityState.READY;
-    if (this.isReady) this.#onReady();
+    if (this.isReady) {
+      this.#rival?.close();
+      this.#rival = undefined;
+      this.#onReady();
+    } else this.#tryOtherRoute();
     channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#follow());
   }
 }

@@ -1,13 +1,15 @@
 import {
+  Agent,
   get as getHttp,
   type IncomingMessage,
   type RequestListener,
   type ServerResponse,
 } from 'node:http';
-import { get as getHttps } from 'node:https';
 import { pipeline } from 'node:stream';
 import type { Clock } from '../../base/clock.js';
 import { EtcdError, errorText } from '../../base/errors.js';
+import { dialing, requestOver } from '../../base/go/http-client.js';
+import { type Attempt, dial, within } from '../../base/go/net.js';
 import type { Logger } from '../../base/logger.js';
 import { refuseOtherMethods, sendText } from '../../http/answers.js';
 import { gauge } from '../../http/metrics/family.js';
@@ -95,11 +97,18 @@ function getFrom(endpoint: Endpoint, path: string, take: (answer: IncomingMessag
   const { url, tls } = endpoint;
   if (url.startsWith('unix:'))
     return getHttp({ socketPath: url.slice('unix:'.length), path }, take);
-  if (tls === undefined) return getHttp(`${url}${path}`, take);
   const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
-  const createConnection = () => tls.dialer(host)({ host, port: Number(port || 443) });
-  return getHttps(`${url}${path}`, { createConnection }, take);
+  const target = { host, port: Number(port || (tls === undefined ? 80 : 443)) };
+  // As in etcd, this request passes no proxy.
+  const open: Attempt = async (signal) => {
+    const socket = await within(METRICS_TIMEOUT_MS, (ending) => dial(target, { signal: ending }), {
+      signal,
+    });
+    return tls?.dialer(host)({ host, socket }) ?? socket;
+  };
+  const options = { ...target, path, agent: dialing(new Agent()) };
+  return requestOver(open, getHttp, options).on('response', take);
 }
 
 /** The cluster is healthy if a member answers a read, even if it answers "permission denied". */

@@ -1,13 +1,14 @@
-import { once } from 'node:events';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { once, setMaxListeners } from 'node:events';
+import { createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { dial, probeWhenIdle, within } from '../../base/go/net.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import { joinHostPort, type ServiceRecord } from '../../discovery/srv-lookup.js';
-import { BACKLOG, TCP_KEEPALIVE } from '../../transport/listener.js';
+import { BACKLOG, hostToBind } from '../../transport/listener.js';
 import { type Backend, Backends } from './backends.js';
 
 export interface GatewayOptions {
@@ -26,7 +27,6 @@ export interface GatewayDependencies {
   readonly random: Random;
 }
 
-const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, ...TCP_KEEPALIVE };
 /** Used if `retryDelayMs` is 0. */
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 /** A server that does not accept a connection within this time counts as unreachable. */
@@ -44,6 +44,7 @@ export class TcpGateway {
   readonly #backends: Backends;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  readonly #stopped = new AbortController();
   #stopRetrying = (): void => {};
 
   constructor(options: GatewayOptions, { clock, logger, random }: GatewayDependencies) {
@@ -51,8 +52,10 @@ export class TcpGateway {
     this.#clock = clock;
     this.#logger = logger;
     this.#refusals = new LimitedLog({ clock, logger });
+    // Each connection that is being opened listens.
+    setMaxListeners(0, this.#stopped.signal);
     this.#backends = new Backends(options.endpoints, random);
-    const settings = { ...SOCKET_OPTIONS, pauseOnConnect: true };
+    const settings = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true };
     this.#server = createServer(settings, (socket) => void this.#serve(socket));
     this.#server.maxConnections = options.maxConnections;
     this.#server.on('drop', () => {
@@ -74,7 +77,7 @@ export class TcpGateway {
     const { host, port, retryDelayMs } = this.#options;
     this.#server.listen({
       port,
-      host: host === '' || host === '0.0.0.0' ? undefined : host,
+      host: await hostToBind(host),
       backlog: BACKLOG,
     });
     await once(this.#server, 'listening');
@@ -92,6 +95,7 @@ export class TcpGateway {
   /** Closes all connections. */
   async stop(): Promise<void> {
     this.#stopRetrying();
+    this.#stopped.abort();
     const closed = once(this.#server, 'close');
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -110,6 +114,7 @@ export class TcpGateway {
         join(client, await this.#dial(backend));
         return;
       } catch (error) {
+        if (this.#stopped.signal.aborted) return;
         this.#deactivate(backend, error);
       }
     }
@@ -134,6 +139,7 @@ export class TcpGateway {
           this.#logger.info('activated', { address });
         },
         (error: unknown) => {
+          if (this.#stopped.signal.aborted) return;
           const message = 'failed to activate endpoint (stay inactive for another interval)';
           this.#logger.warn(message, { address, error: errorText(error) });
         },
@@ -141,24 +147,19 @@ export class TcpGateway {
     }
   }
 
-  #dial({ host, port }: Backend): Promise<Socket> {
-    return new Promise((resolve, reject) => {
-      const socket = connect({ host, port, ...SOCKET_OPTIONS });
-      this.#track(socket);
-      const cancel = this.#clock.setTimeout(() => {
-        socket.destroy(new Error(`dial tcp ${joinHostPort(host, port)}: i/o timeout`));
-      }, DIAL_TIMEOUT_MS);
-      socket.once('error', reject);
-      socket.once('close', cancel);
-      socket.once('connect', () => {
-        cancel();
-        socket.removeListener('error', reject);
-        resolve(socket);
-      });
-    });
+  async #dial({ host, port }: Backend): Promise<Socket> {
+    const clock = this.#clock;
+    const socket = await within(
+      DIAL_TIMEOUT_MS,
+      (signal) => dial({ host, port, allowHalfOpen: true }, { signal, clock }),
+      { signal: this.#stopped.signal, clock },
+    );
+    this.#track(socket);
+    return socket;
   }
 
   #track(socket: Socket): void {
+    probeWhenIdle(socket);
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     // An error is forwarded to the other side of the connection and not logged.

@@ -2,6 +2,7 @@ import { connect as connectPlain, type NetConnectOpts } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect, createSecureContext, type SecureContext, type SecureVersion } from 'node:tls';
 import type { Clock } from '../../base/clock.js';
+import { lookupAll } from '../../base/go/net.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import { checkAllowed } from './certificate-rules.js';
@@ -89,7 +90,7 @@ class RefusalAlerts {
     this.#told.add(key);
     // Reading the system's CAs would take 20 ms, and no certificate is looked at.
     this.#context ??= createSecureContext({ ca: [], maxVersion: this.#maxVersion });
-    const socket = connectPlain(server);
+    const socket = connectPlain({ ...server, lookup: lookupAll });
     const handshake = connect({
       secureContext: this.#context,
       socket: new Duplex({

@@ -1,33 +1,61 @@
 /** Node checks the certificates of object stores and proxies itself, so each socket needs its guard. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { Agent as HttpAgent } from 'node:http';
+import { setMaxListeners } from 'node:events';
+import { type ClientRequestArgs, Agent as HttpAgent } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent } from 'node:https';
+import type { Duplex } from 'node:stream';
 import { checkServerIdentity, type PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProxyAgent } from 'http-proxy-agent';
 import { HttpsProxyAgent } from 'https-proxy-agent';
+import { dial, lookupAll, PROBE_AFTER_MS, within } from '../../../base/go/net.js';
 import { guardSocket } from '../../../transport/tls/sent-certificates.js';
 
 const NEW_SOCKETS = 'net.client.socket';
+/** As in Go's HTTP client. */
+const DIAL_TIMEOUT_MS = 30_000;
 
 /** The agents for requests through the proxy with this URL; '' for none. */
 export function agentsFor(
   proxy: string,
   options: Pick<AgentOptions, 'keepAlive' | 'secureContext'>,
 ) {
-  return proxy === ''
-    ? { httpAgent: new HttpAgent(options), httpsAgent: new DirectAgent(options) }
-    : { httpAgent: new ForwardAgent(proxy, options), httpsAgent: new TunnelAgent(proxy, options) };
+  // Node would probe a connection after a second of silence, once it has been reused.
+  const all = { ...options, keepAliveMsecs: PROBE_AFTER_MS, lookup: lookupAll };
+  if (proxy !== '') {
+    return { httpAgent: new ForwardAgent(proxy, all), httpsAgent: new TunnelAgent(proxy, all) };
+  }
+  return { httpAgent: direct(new HttpAgent(all)), httpsAgent: direct(new HttpsAgent(all)) };
+}
+
+/** Lets an agent connect by Go's rules. Destroying it also ends its attempts. */
+function direct<Kind extends HttpAgent>(agent: Kind): Kind {
+  const destroyed = new AbortController();
+  setMaxListeners(0, destroyed.signal);
+  const [secure, destroy] = [agent.createConnection.bind(agent), agent.destroy.bind(agent)];
+  const open = async (options: ClientRequestArgs): Promise<Duplex | null | undefined> => {
+    const target = { host: options.host ?? '', port: Number(options.port) };
+    const socket = await within(DIAL_TIMEOUT_MS, (signal) => dial(target, { signal }), destroyed);
+    return agent instanceof HttpsAgent
+      ? guarded(secure(Object.assign({ socket }, options)))
+      : socket;
+  };
+  return Object.assign(agent, {
+    createConnection(
+      options: ClientRequestArgs,
+      connected: (error: unknown, socket?: unknown) => void,
+    ) {
+      open(options).then((socket) => connected(null, socket), connected);
+    },
+    destroy() {
+      destroyed.abort();
+      destroy();
+    },
+  });
 }
 
 function guarded<Socket>(socket: Socket): Socket {
   if (socket instanceof TLSSocket) guardSocket(socket);
   return socket;
-}
-
-class DirectAgent extends HttpsAgent {
-  override createConnection(...parameters: Parameters<HttpsAgent['createConnection']>) {
-    return guarded(super.createConnection(...parameters));
-  }
 }
 
 class ForwardAgent extends HttpProxyAgent<string> {

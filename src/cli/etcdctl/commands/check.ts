@@ -11,6 +11,7 @@ import { booleanOption, type OptionSpec, textOption } from '../../framework/opti
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
+import { reach } from '../grpc/route.js';
 import { readBody } from '../plain-http.js';
 import type { Session } from '../session.js';
 import { type LoadReport, runLoad } from './load.js';
@@ -286,9 +287,16 @@ async function residentBytes(
   throw new CommandError(EXIT.error, '');
 }
 
-function fetchMetrics(endpoint: string, { options }: Session): Promise<string> {
+async function fetchMetrics(endpoint: string, session: Session): Promise<string> {
+  const { options, commandTimeoutMs: timeoutMs } = session;
   const hasScheme = /^https?:\/\//.test(endpoint);
   const url = `${hasScheme ? endpoint : `http://${endpoint}`}/metrics`;
+  const { protocol, hostname, port } = new URL(url);
+  const host = hostname.replace(/^\[|\]$/g, '');
+  const isSecure = protocol === 'https:';
+  const address = { kind: 'tcp', host, port: Number(port || (isSecure ? 443 : 80)) } as const;
+  const socket = await reach(address, { timeoutMs });
+  if (!isSecure) return readBody(getPlain(url, { createConnection: () => socket }));
   const createConnection = () => {
     const client = readTlsClient({
       certFile: options.text('cert'),
@@ -296,9 +304,7 @@ function fetchMetrics(endpoint: string, { options }: Session): Promise<string> {
       caFile: options.text('cacert'),
       skipsVerification: options.boolean('insecure-skip-tls-verify'),
     });
-    const { hostname, port } = new URL(url);
-    const host = hostname.replace(/^\[|\]$/g, '');
-    return tlsDialer(client, { host })({ host, port: Number(port || 443) });
+    return tlsDialer(client, { host })({ host, socket });
   };
-  return readBody(url.startsWith('https:') ? getSecure(url, { createConnection }) : getPlain(url));
+  return readBody(getSecure(url, { createConnection }));
 }

@@ -3,11 +3,12 @@
  * everything else that `etcdctl get` does before its first output.
  */
 
-import { connect as connectTcp, type NetConnectOpts, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { asError, GrpcCode } from '../../../base/errors.js';
-import { type Address, parseEndpoint } from './endpoint.js';
+import { type Address, hostOf, parseEndpoint } from './endpoint.js';
 import { Http2Client, PrefaceError } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
+import { reach } from './route.js';
 import { CallError } from './status.js';
 import { RpcStream } from './stream.js';
 import { encodeTimeout, MAX_TIMER_MS } from './timeouts.js';
@@ -25,6 +26,8 @@ export interface ChannelOptions {
   readonly keepaliveTimeoutMs: number;
   readonly maxRequestBytes: number;
   readonly maxReceiveBytes: number;
+  /** Called with the reason if the proxy of the environment was passed over. */
+  readonly onDirect?: (reason: string) => void;
 }
 
 export interface CallOptions {
@@ -125,7 +128,7 @@ export class Channel {
         const failure = reasonOf(error);
         // The deadline cuts the last attempt short, so the error of an earlier attempt is more
         // useful.
-        if (failure !== TIMED_OUT || this.lastFailure === undefined) this.lastFailure = failure;
+        if (!isTimeout(error) || this.lastFailure === undefined) this.lastFailure = failure;
       }
       if (this.#isClosed) throw new CallError(GrpcCode.canceled, 'the connection is closing');
       const remainingMs = deadlineMs - performance.now();
@@ -143,8 +146,12 @@ export class Channel {
       this.#mayProbe = false;
       const address = this.#address;
       const isPlain = this.#tls === undefined;
-      const speaksOther = isPlain ? speaksTls : speaksPlain;
-      if (!(await speaksOther(targetOf(address), this.#dialTimeoutMs(deadlineMs)))) throw error;
+      const timeoutMs = this.#dialTimeoutMs(deadlineMs);
+      const open = (): Promise<Socket> => reach(address, { timeoutMs });
+      const probe = isPlain
+        ? speaksTls(open, hostOf(address), timeoutMs)
+        : speaksPlain(open, timeoutMs);
+      if (!(await probe.catch(() => false))) throw error;
       try {
         // A port can serve both kinds, and may have dropped the first attempt for another reason.
         return await this.#connect(deadlineMs);
@@ -168,7 +175,7 @@ export class Channel {
   }
 
   async #connect(deadlineMs: number): Promise<Http2Client> {
-    const client = new Http2Client(await this.#dial());
+    const client = new Http2Client(await this.#dial(this.#dialTimeoutMs(deadlineMs)));
     client.onUnavailable = () => {
       this.#client = undefined;
       this.#isConnected = false;
@@ -187,19 +194,15 @@ export class Channel {
     return client;
   }
 
-  async #dial(): Promise<Socket> {
-    const target = targetOf(this.#address);
-    if (this.#tls === undefined) return connectTcp(target);
+  async #dial(timeoutMs: number): Promise<Socket> {
+    const address = this.#address;
+    const route = { timeoutMs, onDirect: this.options.onDirect };
+    const tls = this.#tls;
+    if (tls === undefined) return reach(address, route);
     // Loaded here, since it takes as long as half of a short command.
     const { dialTls } = await import('./tls-socket.js');
-    return dialTls(target, this.#tls);
+    return dialTls({ host: hostOf(address), socket: await reach(address, route) }, tls);
   }
-}
-
-function targetOf(address: Address): NetConnectOpts {
-  return address.kind === 'unix'
-    ? { path: address.path }
-    : { host: address.host, port: address.port };
 }
 
 /** The `:authority` of requests. A Unix socket may be named like a host and port, as etcd's are. */
@@ -208,6 +211,8 @@ function authorityOf(address: Address): string {
   const { host, port } = address;
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
+
+const isTimeout = (error: unknown): boolean => asError(error).message.endsWith(TIMED_OUT);
 
 /** Whether a connection has failed in the way it does if only one side uses TLS. */
 function isNotUnderstood(error: unknown): boolean {
@@ -220,9 +225,7 @@ function isNotUnderstood(error: unknown): boolean {
  * users.
  */
 function reasonOf(error: unknown): string {
-  // A name with several addresses fails with one error for each.
-  const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-  const message = asError(cause).message;
+  const { message } = asError(error);
   const [, alert, reason] =
     /SSL routines:[^:]*:(?:(?:ssl|tls)v\d+ (alert) )?([^:]+):/.exec(message) ?? [];
   if (reason === undefined) return message;

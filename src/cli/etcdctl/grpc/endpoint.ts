@@ -22,3 +22,7 @@ export function parseEndpoint(endpoint: string): Endpoint {
   const address = { kind: 'tcp' as const, host, port: Number(port ?? DEFAULT_PORT) };
   return { address, secure };
 }
+
+/** The name that a server's certificate must have. */
+export const hostOf = (address: Address): string =>
+  address.kind === 'tcp' ? address.host : 'localhost';

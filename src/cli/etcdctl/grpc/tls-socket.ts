@@ -1,4 +1,4 @@
-import { isIP, type NetConnectOpts } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { readTlsClient, type TlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
 
@@ -35,12 +35,12 @@ export const trustAnyone = (): TlsSettings => ({
   serverName: undefined,
 });
 
-/** Connects over TLS, by default for HTTP/2. */
+/** Connects over TLS, by default for HTTP/2. `socket` is a connection to the target, if there is one already. */
 export function dialTls(
-  target: NetConnectOpts,
+  target: { readonly host?: string; readonly port?: number; readonly socket?: Socket },
   { client, serverName }: TlsSettings,
   protocol = 'h2',
 ): TLSSocket {
-  const host = serverName ?? ('host' in target ? target.host : undefined) ?? 'localhost';
+  const host = serverName ?? target.host ?? 'localhost';
   return tlsDialer(client ?? trustSystem(), { host })({ ...target, ALPNProtocols: [protocol] });
 }

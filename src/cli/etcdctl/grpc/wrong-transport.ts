@@ -4,7 +4,7 @@
  * stopping.
  */
 
-import { connect as connectTcp, type NetConnectOpts } from 'node:net';
+import type { Socket } from 'node:net';
 import { GrpcCode } from '../../../base/errors.js';
 import { Http2Client } from './http2-client.js';
 import { CallError } from './status.js';
@@ -24,9 +24,13 @@ export class WrongTransportError extends CallError {
 }
 
 /** Whether the server answers to the start of TLS. Nothing else is sent, so nothing is verified. */
-export async function speaksTls(target: NetConnectOpts, timeoutMs: number): Promise<boolean> {
+export async function speaksTls(
+  open: () => Promise<Socket>,
+  host: string,
+  timeoutMs: number,
+): Promise<boolean> {
   const { dialTls, trustAnyone } = await import('./tls-socket.js');
-  const socket = dialTls(target, trustAnyone());
+  const socket = dialTls({ socket: await open(), host }, trustAnyone());
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   try {
     return await new Promise((resolve) => {
@@ -42,8 +46,11 @@ export async function speaksTls(target: NetConnectOpts, timeoutMs: number): Prom
 }
 
 /** Whether the server answers to the start of HTTP/2 without TLS. */
-export async function speaksPlain(target: NetConnectOpts, timeoutMs: number): Promise<boolean> {
-  const client = new Http2Client(connectTcp(target));
+export async function speaksPlain(
+  open: () => Promise<Socket>,
+  timeoutMs: number,
+): Promise<boolean> {
+  const client = new Http2Client(await open());
   const close = (): void => client.close(new Error('the probe is over'));
   const timer = setTimeout(close, timeoutMs);
   try {
