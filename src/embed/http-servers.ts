@@ -14,6 +14,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Socket } from 'node:net';
+import { refuseMalformed, toOriginForm } from './http1-forms.js';
 import { PipelinedResponses } from './pipelined-responses.js';
 
 /**
@@ -21,10 +22,15 @@ import { PipelinedResponses } from './pipelined-responses.js';
  * request open; code that reads a body has its own time limit. Idle connections stay open for the next
  * request, as in etcd.
  */
-const TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 0, keepAliveTimeout: 600_000 };
+const TIMEOUTS = { headersTimeout: 60_000, requestTimeout: 0, keepAliveTimeout: 600_000 };
+/** Tokens and cookies can exceed Node's 16 KiB. Go takes 1 MiB, which each unknown client could make us hold. */
+export const MAX_HEAD_BYTES = 256 * 1024;
 /** Idle HTTP/2 connections without gRPC are closed after this time. */
 const HTTP2_IDLE_TIMEOUT_MS = 60_000;
 export const MAX_PLAIN_HTTP2_STREAMS = 100;
+
+/** Probes and the like, whose answers come within seconds. */
+const BRIEF_PATH = /^(?:\/proxy)?\/(?:health|livez|readyz|metrics|version|findings)(?:[/?]|$)/;
 
 /** Handles plain HTTP requests. */
 export interface HttpService {
@@ -40,9 +46,14 @@ export interface HttpService {
 export function createHttp1Server(service: HttpService): Server {
   // Newer versions of Node ask this function before they give up the connection, and otherwise read the
   // request's body themselves.
-  const options = { ...TIMEOUTS, shouldUpgradeCallback: asksForWebSocket };
+  const options = {
+    ...TIMEOUTS,
+    maxHeaderSize: MAX_HEAD_BYTES,
+    shouldUpgradeCallback: asksForWebSocket,
+  };
   const responses = new PipelinedResponses();
   const server = createPortlessServer(options, service.handler, responses);
+  answerHalfClosed(server, responses);
   if (service.upgrade === undefined) return server;
   server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
     // After an upgrade, Node does not keep the order of the responses. The client could mistake one
@@ -51,24 +62,45 @@ export function createHttp1Server(service: HttpService): Server {
       socket.destroy();
       return;
     }
+    const plainHead = headWithoutUpgrade(request);
+    toOriginForm(request);
     if (service.upgrade?.(request, socket, head) === true) return;
     // Older versions have already given up the connection. Pass it in again with the same request but without
     // the `Upgrade` header. curl, for example, offers to upgrade to HTTP/2 with ordinary requests.
-    socket.unshift(Buffer.concat([headWithoutUpgrade(request), head]));
+    socket.unshift(Buffer.concat([plainHead, head]));
     server.emit('connection', socket);
   });
   return server;
 }
 
-/** Creates a server that does not listen, but receives its connections with the event `connection`. */
+/**
+ * `echo … | nc` ends its side right after the request, and Node would drop an answer that is not ready by then. But a
+ * client that has gone looks the same, and its watch, its wait for a lock or its profile must end at once.
+ */
+function answerHalfClosed(server: Server, responses: PipelinedResponses): void {
+  Object.assign(server, { httpAllowHalfOpen: true });
+  const isBrief = ({ req }: ServerResponse): boolean => BRIEF_PATH.test(req.url ?? '');
+  server.on('connection', (socket: Socket) => {
+    socket.allowHalfOpen = true;
+    socket.once('end', () => {
+      if (!responses.unfinishedOn(socket).every(isBrief)) socket.end();
+    });
+  });
+}
+
+/** Creates a server that does not listen, but receives its connections from `acceptHttp1`. */
 export function createPortlessServer(
   options: ServerOptions,
   handler: RequestListener,
   responses = new PipelinedResponses(),
 ): Server {
   const server = createServer(options, (request, response) => {
+    toOriginForm(request);
     if (responses.add(request, response)) handler(request, response);
   });
+  server.on('clientError', (error, socket: Socket) =>
+    refuseMalformed(error, socket, responses.unfinishedOn(socket)[0]?.headersSent === true),
+  );
   // With this event, Node starts to enforce `headersTimeout`, every 30 seconds until `close()`. Before the first
   // connection that would only wake an idle member.
   server.prependOnceListener('connection', () => server.emit('listening'));
@@ -78,12 +110,14 @@ export function createPortlessServer(
 const asksForWebSocket = ({ headers }: IncomingMessage): boolean =>
   headers.upgrade?.toLowerCase() === 'websocket';
 
-function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
+function headWithoutUpgrade(request: IncomingMessage): Buffer {
+  const { method, url, httpVersion, rawHeaders, headers } = request;
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = rawHeaders[at] ?? '';
     if (!/^(?:upgrade|connection)$/i.test(name)) text += `${name}: ${rawHeaders[at + 1]}\r\n`;
   }
+  if (/\bclose\b/i.test(headers.connection ?? '')) text += 'Connection: close\r\n';
   return Buffer.from(`${text}\r\n`, 'latin1');
 }
 

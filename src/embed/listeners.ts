@@ -24,6 +24,7 @@ import {
   createPortlessServer,
   type HttpService,
 } from './http-servers.js';
+import { acceptHttp1 } from './http1-forms.js';
 import { type ConfiguredFacts, peerHandlerOf } from './peer-handler.js';
 
 /** The servers that handle the connections of some listeners. */
@@ -218,7 +219,7 @@ export class Listeners {
       return;
     }
     const { http1, http2, plainHttp2, certificatesNameUsers } = this.#answerers;
-    if (protocol === 'http1' && http1 !== undefined) http1.emit('connection', socket);
+    if (protocol === 'http1' && http1 !== undefined) acceptHttp1(http1, socket);
     else if (protocol === 'http2' && http2 !== undefined) {
       const client = clientIdentity(socket, certificatesNameUsers);
       http2.accept(socket, client, canReconnect && plainHttp2 !== undefined);
@@ -289,7 +290,7 @@ class ProbesWhileStarting {
       socket.removeListener('close', cancel);
       if (protocol === 'http1' && !beginsWithProbe(socket, this.#isRepairing())) return;
       if (!claim()) return;
-      if (protocol === 'http1') this.#serverOfHttp1().emit('connection', socket);
+      if (protocol === 'http1') acceptHttp1(this.#serverOfHttp1(), socket);
       else this.#serverOfHttp2().emit('connection', socket);
     }, PATIENCE_MS);
     socket.once('close', cancel);

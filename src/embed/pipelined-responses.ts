@@ -54,6 +54,10 @@ export class PipelinedResponses {
     return (this.#unfinished.get(socket)?.size ?? 0) > 0;
   }
 
+  unfinishedOn(socket: Socket): ServerResponse[] {
+    return [...(this.#unfinished.get(socket) ?? [])];
+  }
+
   #watch(socket: Socket): Set<ServerResponse> {
     const unfinished = new Set<ServerResponse>();
     this.#unfinished.set(socket, unfinished);

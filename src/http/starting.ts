@@ -5,6 +5,10 @@ import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
 import { FINDING_METRIC } from './metrics/finding-families.js';
 
 const PROBE = /^GET \/(?:health|livez|readyz|findings)[/? ]/;
+/** The target may be a whole URL. */
+const ORIGIN = /(?<=^GET )https?:\/\/[^/ ]*/i;
+/** Enough for the longest host name. */
+const EXAMINED_BYTES = 512;
 
 const SCRAPE = /^GET \/metrics[? ]/;
 const REPAIR_TEXT = '[-]data_corruption failed: the store is damaged, and is being repaired\n';
@@ -17,7 +21,7 @@ export const DAMAGED_METRIC = {
 
 /** Whether the first bytes of an HTTP/1.1 connection are a health probe, or ask for the metric of a repair. */
 export function isProbe(first: Buffer, isRepairing = false): boolean {
-  const text = first.toString('latin1', 0, 'GET /findings?'.length);
+  const text = first.toString('latin1', 0, EXAMINED_BYTES).replace(ORIGIN, '');
   return PROBE.test(text) || (isRepairing && SCRAPE.test(text));
 }
 

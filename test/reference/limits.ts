@@ -268,6 +268,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'refused',
     ],
     ['pings sooner than `--grpc-keepalive-min-time`', count(pingPolicy.MAX_STRIKES), 'closed'],
+    ['headers of an HTTP/1.1 request', size(httpServers.MAX_HEAD_BYTES), 'refused'],
     ['time for the body of an HTTP request', time(requestBody.BODY_TIMEOUT_MS), 'closed'],
     ['pipelined HTTP/1.1 requests', count(pipelinedResponses.MAX_WAITING), 'closed'],
     [

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
 import { createHttp1Server, createPlainHttp2Server } from '../../embed/http-servers.js';
+import { acceptHttp1 } from '../../embed/http1-forms.js';
 import { RpcCalls } from '../../http/metrics/rpc-calls.js';
 import { declaredMethods } from '../../transport/grpc-js-services.js';
 import {
@@ -114,7 +115,7 @@ export class GrpcProxy {
   /** Starts listening. If an address or the TLS files cannot be used, it rejects and leaves nothing open. */
   async start(): Promise<void> {
     const { address, metrics, tls } = this.#options;
-    const http1 = (socket: Socket): void => void this.#http1.emit('connection', socket);
+    const http1 = (socket: Socket): void => acceptHttp1(this.#http1, socket);
     const plainHttp2 = (socket: Socket): void => void this.#plainHttp2.emit('connection', socket);
     const http2 = (socket: Socket, canReconnect?: boolean): void =>
       this.#transport.accept(socket, undefined, canReconnect);
