@@ -1,6 +1,5 @@
 /** TCP with the defaults of Go's package `net`. Every socket that is opened or accepted gets them from here. */
-import { type LookupAddress, lookup as lookupWithCallback } from 'node:dns';
-import { lookup } from 'node:dns/promises';
+import dns, { type LookupAddress } from 'node:dns';
 import { setMaxListeners } from 'node:events';
 import { connect, isIP, type LookupFunction, Socket } from 'node:net';
 import { type Clock, systemClock } from '../clock.js';
@@ -27,11 +26,16 @@ export function probeWhenIdle(socket: Socket): void {
 export type Resolve = (name: string, family: number) => Promise<readonly LookupAddress[]>;
 
 /** Node's sockets would ask with AI_ADDRCONFIG, which hides even 127.0.0.1 if the network has only IPv6. */
-export const resolveAll: Resolve = (name, family) => lookup(name, { family, all: true });
+export const resolveAll: Resolve = (name, family) =>
+  new Promise((resolve, reject) => {
+    dns.lookup(name, { family, all: true }, (error, found) =>
+      error ? reject(error) : resolve(found),
+    );
+  });
 
 /** The same for the option `lookup`, where a socket is not opened by {@link dial}. */
 export const lookupAll: LookupFunction = (name, options, callback) =>
-  lookupWithCallback(name, { ...options, hints: 0 }, callback);
+  dns.lookup(name, { ...options, hints: 0 }, callback);
 
 export interface TcpTarget {
   readonly host: string;
