@@ -9,6 +9,7 @@ import { MEMBER_COMMON_NAME } from '../../src/cli/certs/holders.js';
 import { loadConfig, verifyBootstrap } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { startMember } from '../support/member.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -46,6 +47,21 @@ test('the boot does not wait for the unit, but a shutdown does', () => {
   const lines = deployed('etcd.service').split('\n');
   const wanted = ['DefaultDependencies=no', 'Conflicts=shutdown.target', 'Before=shutdown.target'];
   for (const line of wanted) assert.ok(lines.includes(line), line);
+});
+
+test('the unit has no restriction that ends Node.js, and the remedy for a drop-in works', async (t) => {
+  const fatal = /^(?:MemoryDenyWriteExecute|SystemCallFilter|Limit(?:AS|DATA|NPROC)|TasksMax)=/m;
+  assert.doesNotMatch(deployed('etcd.service'), fatal);
+  const manual = readFileSync(join(repositoryRoot, 'docs', 'coming-from-etcd.md'), 'utf8');
+  const [, NODE_OPTIONS] = /`Environment=NODE_OPTIONS=(\S+)`/.exec(manual) ?? [];
+  assert.ok(NODE_OPTIONS !== undefined);
+  // PR_SET_MDWE, as systemd sets it. Linux before 6.3 refuses that, and the member then only runs without a compiler.
+  const deny =
+    'import ctypes, os, sys; ctypes.CDLL(None).prctl(65, 1, 0, 0, 0); os.execv(sys.argv[1], sys.argv[1:])';
+  const leadingArguments = ['-c', deny, process.execPath, join(repositoryRoot, 'bin', 'etcd')];
+  const program = { command: 'python3', leadingArguments, label: 'a restricted member' };
+  const member = await startMember(t, { program, environment: { NODE_OPTIONS } });
+  assert.equal((await fetch(`${member.clientUrl}/health`)).status, 200);
 });
 
 test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', async (t) => {
