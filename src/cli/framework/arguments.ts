@@ -145,10 +145,8 @@ export class PflagCommand extends Command {
   }
 
   #isValue(word: string | undefined): boolean {
-    const [name] = word?.split('=') ?? [];
-    const names = (spec: OptionSpec): boolean =>
-      name === `--${spec.name}` || (spec.short !== undefined && word === `-${spec.short}`);
-    return word !== undefined && !this.#specs.some(names);
+    if (word === undefined || /^--[a-z]/.test(word)) return false;
+    return !this.#specs.some(({ short }) => short !== undefined && word === `-${short}`);
   }
 
   override error(message: string, { code }: ErrorOptions = {}): never {

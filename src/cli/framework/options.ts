@@ -8,7 +8,7 @@ export interface OptionSpec {
   readonly help: string;
   /** The value of the flag without `=`. It then leaves the next word alone, as a boolean does. */
   readonly impliedText?: string;
-  /** The value of the flag if the line ends after it, or goes on with another flag of the command. */
+  /** The value of the flag if the line ends after it, or goes on with another flag. */
   readonly missingText?: string;
   /** A value that is not whole takes the next words if they make it so, as in `--at 10m ago`. */
   isWhole?(text: string): boolean;

@@ -14,6 +14,7 @@ import { booleanOption, integerOption } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
 import { Cluster } from './cluster.js';
 import { EntryReader, firstLine, isAsciiText, lastLine, lineOf } from './file-format.js';
+import { NamespaceDeletions } from './namespace-deletions.js';
 import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
 import { RENAME_OPTIONS, Renaming } from './renaming.js';
 import { SELECTION_OPTIONS } from './selection.js';
@@ -154,7 +155,14 @@ export const undo: Command = {
     const isRepeated = options.isGiven('unchanged-since');
     const source = new Source(invocation, terminal, { until, isRepeated });
     const { selection } = source;
-    const run = new PlanRun(options, terminal, { source, until });
+    // What the controller has deleted since is part of the damage, and no later write.
+    const endAfter = async (cluster: Cluster, since: number): Promise<number | undefined> => {
+      const { prefix, namespace } = selection;
+      if (namespace === '') return undefined;
+      const deletions = new NamespaceDeletions(cluster, false);
+      return (await deletions.at(prefix.toString('latin1'), namespace, since))?.end;
+    };
+    const run = new PlanRun(options, terminal, { source, until, endAfter });
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(
         '--rev or --at is required; "kvorum history KEY" and "kvorum history --prefix P" show both',

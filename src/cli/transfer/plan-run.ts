@@ -46,6 +46,8 @@ interface Origin {
   readonly source?: Pick<Source, 'sameMomentFlag'>;
   /** The default of `--unchanged-since`. */
   readonly until?: number | undefined;
+  /** The revision at which what was going on at `since` has ended, if that is later. */
+  endAfter?(cluster: Cluster, since: number): Promise<number | undefined>;
 }
 
 /** Kubernetes' controllers usually answer a write within this time. */
@@ -106,8 +108,10 @@ export class PlanRun {
     newest: number,
     work: (plan: Plan) => Promise<void>,
   ): Promise<void> {
-    const since = this.#options.integer('unchanged-since') || (this.#origin.until ?? newest);
-    if (since > newest) throw new Error(`the cluster is only at revision ${newest}`);
+    const given = this.#options.integer('unchanged-since') || (this.#origin.until ?? newest);
+    if (given > newest) throw new Error(`the cluster is only at revision ${newest}`);
+    const end = given < newest ? await this.#origin.endAfter?.(cluster, given) : undefined;
+    const since = Math.min(end ?? given, newest);
     const spool = new FileSpool(tempDirectoryOf(this.#options));
     const allowsOtherEncodings = this.#options.boolean('allow-other-encodings');
     const options = { since, endedLeases: this.#endedLeases, allowsOtherEncodings };
@@ -180,6 +184,8 @@ export class PlanRun {
       `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes)}.\n`,
     ];
     terminal.write(parts.join(''));
+    if (plan.keys.unsafe.count > 0)
+      terminal.writeError(`warning: ${keysText(plan.keys.unsafe.count)} left out: see above\n`);
     if (plan.order.stopsDeletion) {
       terminal.write(
         'note: if the namespace was terminating, its controller may delete once more. Check in a minute, without --yes and --unchanged-since\n',

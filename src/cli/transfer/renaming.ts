@@ -1,7 +1,6 @@
 import { bytesOfText } from '../../base/byte-text.js';
 import { UsageError } from '../framework/arguments.js';
 import { type OptionValues, textOption } from '../framework/options.js';
-import { objectOf } from './objects.js';
 import type { Entry, Wanted } from './state.js';
 import { keysText, shortKey } from './tally.js';
 
@@ -33,7 +32,7 @@ export class Renaming {
   async *apply(entries: AsyncIterable<Entry>): AsyncGenerator<Wanted> {
     const [from, to] = [this.#from, this.#to];
     const isRenamed = !from.equals(to);
-    let [taken, others, hasObjects] = [0, 0, false];
+    let [taken, others] = [0, 0];
     for await (const entry of entries) {
       if (!entry.key.subarray(0, from.length).equals(from)) {
         others++;
@@ -46,12 +45,9 @@ export class Renaming {
       }
       const key = Buffer.concat([to, entry.key.subarray(from.length)]);
       if (key.length === 0) throw new Error(`the key ${shortKey(entry.key)} would be empty`);
-      hasObjects ||= objectOf(entry) !== undefined;
-      yield { ...entry, key, isRenamed };
+      yield { ...entry, key, formerKey: entry.key };
     }
     if (taken === 0 && others > 0) throw new Error(`no key has the prefix ${shortKey(from)}`);
     if (others > 0) this.notes.add(`${keysText(others)} without the prefix, and left out`);
-    if (hasObjects)
-      this.notes.add('objects of Kubernetes keep the name, namespace and UID in their values');
   }
 }

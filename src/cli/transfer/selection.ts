@@ -45,8 +45,7 @@ export class Selection {
     this.isOneKey = key !== undefined;
     this.namespace = options.text('kubernetes-namespace');
     const hasFlag = options.isGiven('prefix') || options.isGiven('kubernetes-namespace');
-    // A flag in the place of the value is a mistyped one.
-    if (prefix === undefined || words.length > (hasFlag ? 0 : 1) || /^--[a-z]/.test(prefix)) {
+    if (prefix === undefined || words.length > (hasFlag ? 0 : 1)) {
       throw new UsageError(
         'name one key, or several with a flag and its value, as in --prefix=/shop/',
       );

@@ -9,8 +9,8 @@ export type Entry = Pick<KeyValue, 'key' | 'value' | 'lease'>;
 export interface Wanted extends Entry {
   /** When this cluster wrote it; undefined if it may come from another one. */
   readonly ownRevision?: number;
-  /** It had another key when it was written. */
-  readonly isRenamed?: boolean;
+  /** Set if it had another key when it was written. */
+  readonly formerKey?: Buffer;
 }
 
 /** The keys of one revision: of a running cluster, a backup or a snapshot file. */

@@ -29,18 +29,19 @@ const CBOR = atob(JSON.parse(readFileSync(fixture, 'utf8')).cbor);
 const [KEY1, KEY2] = [sealed('aescbc:v1:key1'), sealed('aescbc:v1:key2')];
 const SECRET = '/registry/secrets/shop/db';
 const OTHER = '/registry/secrets/other/db';
+const POD = '/registry/pods/shop/a';
+const MAP = '/registry/configmaps/other/a';
+const NAMESPACE = '/registry/namespaces/default';
 const CART = '/registry/example.com/carts/shop/a';
 const OTHER_CART = '/registry/example.com/carts/other/a';
 const CARTS = '/registry/apiextensions.k8s.io/customresourcedefinitions/carts.example.com';
 
 /** A cluster with namespaces, whose keys were all written at revision 10. */
 function stateOf(values: Values, onRead = (_range: KeyRange): unknown => undefined): State {
-  const all = Object.entries({ '/registry/namespaces/default': json('v1'), ...values }).map(
-    ([key, value]) => ({
-      ...KeyValue.decode(Buffer.alloc(0)),
-      ...{ key: bytes(key), value: bytes(value), modRevision: 10 },
-    }),
-  );
+  const all = Object.entries({ [NAMESPACE]: json('v1'), ...values }).map(([key, value]) => ({
+    ...KeyValue.decode(Buffer.alloc(0)),
+    ...{ key: bytes(key), value: bytes(value), modRevision: 10 },
+  }));
   const within = (range: KeyRange) => {
     onRead(range);
     return all.filter(({ key }) => key.compare(range.key) >= 0 && key.compare(range.rangeEnd) < 0);
@@ -77,8 +78,19 @@ const CASES: [string, Parameters<typeof verdict>, RegExp][] = [
   ['a plain Secret without anything to compare', [SECRET, json('v1'), {}], /^written warning: .*whose encryption/],
   ["a KMS's key that is in use", [SECRET, kms('1'), { [OTHER]: kms('1') }], /^written$/],
   ["a KMS's rotated key", [SECRET, kms('1'), { [OTHER]: kms('2') }], /^kept out .*kms:v2:vault:1, .*vault:2 now/],
-  ['a key that is bound to another name', [SECRET, kms('1'), { [OTHER]: kms('1') }, { isRenamed: true }], /^kept out .*another name/],
-  ['a key that is bound to no name', [SECRET, KEY1, { [OTHER]: KEY1 }, { isRenamed: true }], /^written$/],
+  ['a key that is bound to another name', [SECRET, kms('1'), { [OTHER]: kms('1') }, { formerKey: bytes('/old/secrets/shop/db') }], /^kept out .*for another key/],
+  ['a key that is bound to no name', [SECRET, KEY1, { [OTHER]: KEY1 }, { formerKey: bytes('/old/secrets/shop/db') }], /^written$/],
+  ['a copy in another namespace', [POD, json('v1'), {}, { formerKey: bytes('/registry/pods/bank/a') }], /^kept out .*old name/],
+  ['a copy of what no API server reads', ['/files/pods/shop/a', json('v1'), {}, { formerKey: bytes('/a') }], /^written$/],
+  ['a version that no API server reads', ['/files/prod/a', json('apps/v2'), { '/files/prod/b': json('apps/v3') }], /^written$/],
+  ['a version beside other kinds', ['/registry/prod/a', json('apps/v2'), { '/registry/prod/b': json('v1') }], /^written$/],
+  ['a key that the namespaces have left', [POD, KEY1, { [NAMESPACE]: KEY2 }], /^kept out .*while namespaces are encrypted with aescbc:v1:key2/],
+  ['no key, where all is encrypted now', [POD, json('v1'), { [NAMESPACE]: KEY2 }], /^kept out/],
+  ['no key, where only Secrets are encrypted', [POD, json('v1'), { [OTHER]: KEY2, [MAP]: KEY2 }], /^written$/],
+  ['a key, where not even Secrets are encrypted', [POD, KEY1, { [OTHER]: json('v1') }], /^kept out .*while secrets are not/],
+  ['a key that ConfigMaps have left', [SECRET, KEY1, { [MAP]: KEY2 }], /^kept out .*while configmaps/],
+  ['a key, where ConfigMaps are not encrypted', [SECRET, KEY1, { [MAP]: json('v1') }], /^written warning/],
+  ['a key that one of several resources has', [POD, KEY1, { [OTHER]: KEY2, [MAP]: KEY1 }], /^written warning/],
   ['a rotated key below another prefix', ['/a/b/secrets/x/y', KEY1, { '/a/b/namespaces/x': '', '/a/b/secrets/z/y': KEY2 }], /^kept out/],
   ['a rotated key in a cluster for events', ['/k/events/x/y', KEY1, { '/k/events/z/y': KEY2 }], /^kept out/],
   ['a version that was replaced', ['/registry/jobs/a/b', json('batch/v2alpha1'), { '/registry/jobs/c/d': json('batch/v1') }], /^kept out .*batch\/v2alpha1/],

@@ -142,6 +142,12 @@ describe('a printed line', () => {
     assert.deepEqual(await store.content('/again/'), { '/again/a': 'old', '/again/b': 'later' });
   });
 
+  it('works for a prefix that looks like a flag', async () => {
+    await store.put({ '--opt/a': 'wrong' });
+    await confirm(`${(await rowsOf('--prefix=--opt/'))[0]?.line}`);
+    assert.deepEqual(await store.content('--opt/'), {});
+  });
+
   it('works with --from after a compaction', async (t) => {
     const file = join(temporaryDirectory(t), 'snapshot.db');
     for (const from of [backup, file]) {
@@ -228,12 +234,26 @@ describe("a namespace's deletion", () => {
     assert.match(`${row?.row}`, /namespace being deleted/);
     assert.equal(
       row?.line,
-      `undo --kubernetes-namespace=shop --prefix=/going/on/ --rev=${lastGood}`,
+      `undo --kubernetes-namespace=shop --prefix=/going/on/ --rev=${lastGood} --unchanged-since=${lastGood + 2}`,
     );
     await store.client.delete('/going/on/pods/shop/a');
     await confirm(`${row?.line}`);
     assert.deepEqual(await store.content('/going/'), wanted);
     assert.match(await store.kvorum('history --prefix=/going/'), /namespace partly deleted/);
+  });
+
+  it('that was still going on is undone up to its end, and no further', async () => {
+    const { put, wanted, finish } = await begin('/anew/');
+    const [, row] = await rowsOf('--prefix=/anew/');
+    await finish();
+    const later = {
+      'namespaces/shop': object('Namespace', { uid: 'new' }),
+      'pods/shop/a': object('Pod', { uid: 'new' }),
+    };
+    for (const [path, value] of Object.entries(later)) wanted[`/anew/${path}`] = value;
+    for (const [path, value] of Object.entries(later)) await put(path, value);
+    await confirm(`${row?.line}`);
+    assert.deepEqual(await store.content('/anew/'), wanted);
   });
 
   it('is found, as a guess, if the namespace is encrypted', async () => {
@@ -244,6 +264,23 @@ describe("a namespace's deletion", () => {
     await finish();
     const [row] = await rowsOf('--prefix=/sealed/');
     assert.match(`${row?.row}`, new RegExp(`namespace deleted.* revision ${lastGood} \\(a guess`));
+  });
+
+  it("is guessed to begin before the controller's report, not at an earlier change", async () => {
+    const put = (path: string, sizeBytes: number) =>
+      store.client.put(`/sizes/${path}`, `k8s:enc:aescbc:v1:key1:${'x'.repeat(sizeBytes)}`);
+    await put('namespaces/shop', 300);
+    await put('configmaps/shop/a', 100);
+    await put('namespaces/shop', 330);
+    const lastGood = await put('configmaps/shop/a', 101);
+    await put('namespaces/shop', 350);
+    await store.client.delete('/sizes/configmaps/shop/a');
+    await put('namespaces/shop', 1800);
+    await store.client.delete('/sizes/namespaces/shop');
+    assert.match(
+      `${(await rowsOf('--prefix=/sizes/'))[0]?.line}`,
+      new RegExp(`--rev=${lastGood} `),
+    );
   });
 
   it('names a time for the backup if its beginning is compacted', async () => {

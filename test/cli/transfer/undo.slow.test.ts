@@ -284,7 +284,7 @@ describe('undo', () => {
       '/a /b --rev=2': /name one key/,
       '--prefix --rev=2': /as in --prefix=\/shop\//,
       '/a/ --prefix=/b/ --rev=2': /name one key/,
-      '/a/ --prefix --rve=2 --rev=2': /name one key/,
+      '/a/ --prefix --rve=2 --rev=2': /unknown flag: --rve/,
       '--prefix=/a/': /--rev or --at is required/,
       '--prefix=/a/ --rev=0': /1 or more/,
       '--prefix=/a/ --rev=99999': /only at revision/,

@@ -15,6 +15,7 @@ import {
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ownCommand } from '../../own-command.js';
 import { Cluster } from '../../transfer/cluster.js';
+import { type NamespaceDeletion, NamespaceDeletions } from '../../transfer/namespace-deletions.js';
 import { GLOBAL_OPTIONS } from '../global-options.js';
 import { type HistoryQuery, isUnknownMethod } from '../inspect-queries.js';
 import { showKey } from '../output/columns.js';
@@ -23,7 +24,6 @@ import { plainResult } from '../output/plain.js';
 import { changesText } from '../output/revision-text.js';
 import { keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
-import { type NamespaceDeletion, NamespaceDeletions } from './namespace-deletions.js';
 
 /** Limit of revisions per call. */
 const PAGE_REVISIONS = 1000;
@@ -119,8 +119,8 @@ function describe({ one, deletion }: Row, prefix: string): [changes: string, fla
     `--kubernetes-namespace=${namespace}`,
     ...(registry === DEFAULT_REGISTRY ? [] : [prefixFlag(Buffer.from(registry, 'latin1'))]),
     lastGood === undefined ? `--at=${new Date(beforeMs).toISOString()}` : `--rev=${lastGood}`,
-    // While the deletion goes on, all later changes are part of it.
-    ...(Number.isFinite(end) ? [`--unchanged-since=${end}`] : []),
+    // If the deletion goes on, `undo` looks for its end.
+    `--unchanged-since=${Number.isFinite(end) ? end : revision}`,
   ];
   const what = isComplete ? 'deleted' : Number.isFinite(end) ? 'partly deleted' : 'being deleted';
   return [`namespace ${what}: ${key}, with its objects; ${start}`, flags.join(' ')];

@@ -2,15 +2,12 @@
  * Kubernetes deletes a namespace in many revisions: it marks the namespace, deletes each object, and then the
  * namespace's own key. Only the state before the mark is worth going back to.
  */
-import { lifecycleOf, namespaceOf, registriesOf } from '../../../kubernetes/index.js';
-import {
-  Inspect,
-  type KeyVersion,
-  type RevisionSummary,
-} from '../../../proto/generated/kvorumpb.js';
-import { type Cluster, HistoryState, isRefusal } from '../../transfer/cluster.js';
-import { namespaceRanges } from '../../transfer/selection.js';
-import { keysIn, rangeOfPrefix } from '../../transfer/state.js';
+import { lifecycleOf, namespaceOf, registriesOf } from '../../kubernetes/index.js';
+import { Inspect, type KeyVersion, type RevisionSummary } from '../../proto/generated/kvorumpb.js';
+import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
+import { type Cluster, HistoryState, isRefusal } from './cluster.js';
+import { namespaceRanges } from './selection.js';
+import { keysIn, rangeOfPrefix } from './state.js';
 
 /** Each costs a call. Data that is not of Kubernetes may have any number of prefixes. */
 const MAX_REGISTRIES = 100;
@@ -18,6 +15,8 @@ const MAX_REGISTRIES = 100;
 const MAX_VERSIONS = 1000;
 /** Each costs a pass over the keys of the namespace. */
 const MAX_GUESSES = 20;
+/** The five conditions that the controller adds to a namespace's status take more than this. */
+const REPORT_BYTES = 500;
 
 export interface NamespaceDeletion {
   readonly registry: string;
@@ -52,15 +51,22 @@ export class NamespaceDeletions {
     for (const registry of registriesOf(key)) {
       const namespace = namespaceOf(key.slice(registry.length));
       if (namespace === undefined || !(await this.#hasNamespaces(registry))) continue;
-      const name = `${registry}namespaces/${namespace}`;
-      const all = this.#found.get(name) ?? (await this.#read(registry, namespace).catch(skip));
-      this.#found.set(name, all ?? []);
-      const found = all?.find(
-        ({ lastGood = 0, end }) => lastGood < one.revision && one.revision <= end,
-      );
+      const found = await this.at(registry, namespace, one.revision);
       if (found !== undefined) return found;
     }
     return undefined;
+  }
+
+  /** The deletion of a namespace that had begun at a revision, and not ended before it. */
+  async at(
+    registry: string,
+    namespace: string,
+    revision: number,
+  ): Promise<NamespaceDeletion | undefined> {
+    const name = `${registry}namespaces/${namespace}`;
+    const all = this.#found.get(name) ?? (await this.#read(registry, namespace).catch(skip)) ?? [];
+    this.#found.set(name, all);
+    return all.find(({ lastGood = 0, end }) => lastGood < revision && revision <= end);
   }
 
   async #hasNamespaces(registry: string): Promise<boolean> {
@@ -106,28 +112,36 @@ export class NamespaceDeletions {
     return deletions;
   }
 
-  /** Nothing is created in a marked namespace. So its first change after the last creation counts as the mark. */
+  /**
+   * Nothing is created in a marked namespace, so the mark is among its changes after the last creation. It is the
+   * one before the controller's first report, or else the earliest.
+   */
   async #guess(
     { registry, namespace }: Pick<NamespaceDeletion, 'registry' | 'namespace'>,
     versions: readonly KeyVersion[],
     compactRevision: number,
   ): Promise<number | undefined> {
     let lastGood: number | undefined;
-    for (const { revision, version } of versions.slice(0, MAX_GUESSES)) {
+    let beforeReport: number | undefined;
+    for (const [at, { revision, version, valueBytes }] of versions
+      .slice(0, MAX_GUESSES)
+      .entries()) {
       if (version < 2 || revision <= compactRevision) break;
       if (lastGood !== undefined) {
         const state = new HistoryState(this.#cluster, lastGood, this.#serializable);
         const ranges = await namespaceRanges(state, Buffer.from(registry, 'latin1'), namespace);
         for await (const { createRevision } of keysIn(state, ranges, true))
-          if (createRevision > revision) return lastGood;
+          if (createRevision > revision) return beforeReport ?? lastGood;
       }
       lastGood = revision - 1;
+      if ((versions[at - 1]?.valueBytes ?? 0) - valueBytes >= REPORT_BYTES) beforeReport = lastGood;
     }
-    return lastGood;
+    return beforeReport ?? lastGood;
   }
 }
 
-/** Without the right to read a namespace, or after a compaction, its revisions are listed singly. */
+/** Without the right to read a namespace, after a compaction, and on etcd, no deletion is known. */
 function skip(error: unknown): undefined {
-  if (!isRefusal(error, 'PermissionDenied') && !isRefusal(error, 'Compacted')) throw error;
+  const isExpected = isRefusal(error, 'PermissionDenied') || isRefusal(error, 'Compacted');
+  if (!isExpected && !isUnknownMethod(error)) throw error;
 }
