@@ -40,7 +40,9 @@ export function caFilesIn(directory: string): { certFile: string; keyFile: strin
   const choose = (usual: string, other: string): string =>
     isPresent(other) && !isPresent(usual) ? other : usual;
   if (isPresent(crt)) return { certFile: crt, keyFile: choose(key, pemKey) };
-  if (isPresent(pem) || isPresent(pemKey)) return { certFile: pem, keyFile: choose(pemKey, key) };
+  // Without a key, `ca.pem` is only a CA to trust.
+  if (isPresent(pemKey) || (isPresent(pem) && isPresent(key)))
+    return { certFile: pem, keyFile: choose(pemKey, key) };
   return { certFile: crt, keyFile: key };
 }
 

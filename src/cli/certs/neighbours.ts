@@ -12,10 +12,13 @@ import {
   namesIn,
 } from './files.js';
 import { MEMBER_COMMON_NAME } from './holders.js';
+import type { Write } from './writes.js';
 
 const OWN_NAMES = ['ca.crt', 'tls.crt', 'tls.key'];
 const KEY_OR_CERTIFICATE = /\.(?:key|crt|pem|cer|cert)$/i;
 const MAX_LISTED_PATHS = 5;
+/** RFC 5280 §4.2.1.12. */
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
 function listOf(found: readonly FoundCertificate[]): string {
   const shown = found.slice(0, MAX_LISTED_PATHS).map(({ path }) => path);
@@ -31,11 +34,12 @@ export function caCopyFor(
   directory: string,
   name: string,
   ca: Ca,
-): { certificates: X509Certificate[]; warnings: string[] } {
+): { certificates: X509Certificate[]; warnings: string[]; replaced?: Write } {
   const home = join(directory, name);
-  const { caFile, keyFile } = filesOf(directory, name);
+  const { caFile } = filesOf(directory, name);
   const inner = caFilesIn(home);
-  const old = isPresent(inner.certFile) ? readCaFile(inner.certFile) : [];
+  const oldFile = [inner.certFile, join(home, 'ca.pem')].find(isPresent) ?? inner.certFile;
+  const old = isPresent(oldFile) ? readCaFile(oldFile) : [];
   const others = old.filter((each) => !ca.includes(each));
   const refusal = (path: string): Error =>
     new Error(
@@ -43,21 +47,23 @@ export function caCopyFor(
     );
   const signer = old[0];
   if (isPresent(inner.keyFile) && !(signer && ca.includes(signer))) {
-    throw refusal(signer ? inner.certFile : inner.keyFile);
+    throw refusal(signer ? oldFile : inner.keyFile);
   }
   if (others.length === 0) return { certificates: ca.all, warnings: [] };
   if (others.length < old.length) {
     const warning = `${caFile} also has a CA that ${caFilesIn(directory).certFile} lacks. It stays trusted until you delete that copy and run this again`;
     return { certificates: [...ca.all, ...others], warnings: [warning] };
   }
-  // After somebody has deleted the CA and the certificates, only our copy of it is left, beside the key.
-  const isLeftOver =
-    isPresent(keyFile) &&
-    namesIn(home).every((each) => OWN_NAMES.includes(each) || !KEY_OR_CERTIFICATE.test(each));
-  if (!isLeftOver) throw refusal(inner.certFile);
+  // After somebody has deleted the CA and the certificates, only our copy of it is left, and perhaps the key.
+  const isLeftOver = namesIn(home).every(
+    (each) => OWN_NAMES.includes(each) || !KEY_OR_CERTIFICATE.test(each),
+  );
+  if (!isLeftOver) throw refusal(oldFile);
+  const path = `${caFile}.${signer?.fingerprint256.replaceAll(':', '').slice(0, 8).toLowerCase()}`;
   return {
     certificates: ca.all,
-    warnings: [`${caFile} was the copy of an earlier CA, and is replaced`],
+    warnings: [`${caFile} was the copy of an earlier CA, and is replaced. It is kept as ${path}`],
+    replaced: { path, text: old.join(''), isKey: false },
   };
 }
 
@@ -71,6 +77,10 @@ export function warningsOfRenewal(directory: string, ca: Ca): string[] {
   const left = signedByOtherTools(directory, ca);
   return left.length === 0 ? [] : [`what another tool has made is not renewed: ${listOf(left)}`];
 }
+
+/** A member's certificate also serves as a client's. That of kube-apiserver does not. */
+const isOfPeer = (certificate: X509Certificate): boolean =>
+  hostsOf(certificate).length > 0 && certificate.keyUsage?.includes(CLIENT_AUTH) !== false;
 
 /** `isNew`: this run makes the CA. `hasMember`: it prints how to start a member. */
 export function warningsOfCreation(
@@ -89,7 +99,7 @@ export function warningsOfCreation(
         !ca.certificate.verify(certificate.publicKey),
   );
   const servers = signedByOtherTools(directory, ca).filter(
-    ({ certificate }) => hasMember && hostsOf(certificate).length > 0,
+    ({ certificate }) => hasMember && isOfPeer(certificate),
   );
   const { certFile } = caFilesIn(directory);
   return [

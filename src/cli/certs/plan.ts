@@ -292,7 +292,8 @@ export class Plan {
   }
 
   #copyCa(ca: Ca, name: string): void {
-    const { certificates, warnings } = caCopyFor(this.#directory, name, ca);
+    const { certificates, warnings, replaced } = caCopyFor(this.#directory, name, ca);
+    if (replaced !== undefined) this.writes.push(replaced);
     this.#write(filesOf(this.#directory, name).caFile, certificates.join(''));
     this.#warn(warnings);
   }

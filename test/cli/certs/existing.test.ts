@@ -132,15 +132,12 @@ for (const tool of ['kubeadm', 'cfssl'] as const) {
   });
 }
 
-test('no second CA is made beside a part of one, or without a warning beside its certificates', async (t) => {
-  for (const [name, error] of [
-    ['ca-key.pem', /ca-key\.pem is missing/],
-    ['ca.pem', /has the key of a CA, but \S+ca\.pem is missing/],
-  ] as const) {
-    const certs = await layoutOf(t, 'cfssl');
-    rmSync(certs.path(name));
-    await certs.refuses('create m1=a', error);
-  }
+test('no second CA is made beside the key of one, or without a warning beside its certificates', async (t) => {
+  const [keyOnly, trusted] = [await layoutOf(t, 'cfssl'), await layoutOf(t, 'cfssl')];
+  rmSync(keyOnly.path('ca.pem'));
+  await keyOnly.refuses('create m1=a', /has the key of a CA, but \S+ca\.pem is missing/);
+  rmSync(trusted.path('ca-key.pem'));
+  assert.match(await warningsOf(trusted, 'create m1=a'), /another CA than the new .*ca\.pem/);
   const certs = await layoutOf(t, 'kubeadm');
   for (const end of ['crt', 'key'])
     renameSync(certs.path(`ca.${end}`), certs.path(`etcd-ca.${end}`));
@@ -173,6 +170,22 @@ test('whoever deletes the CA and the certificates gets new ones for the same key
     /^Warning: .*copy of an earlier CA[^\n]*\n$/,
   );
   assert.deepEqual(certs.contents(/tls\.key/), key);
+});
+
+test('after a leak, a new CA gets new keys, and the copy of the old one is kept', async (t) => {
+  const certs = await madeAt(t, 0, 365);
+  const old = `${certs.certificate('ca.crt')}`;
+  for (const name of ['ca.crt', 'ca.key', 'm1/tls.crt', 'm1/tls.key']) rmSync(certs.path(name));
+  const [, kept = ''] = /It is kept as (.*)/.exec(await warningsOf(certs, 'create m1=a')) ?? [];
+  assert.equal(readFileSync(kept, 'utf8'), old);
+  assert.equal(`${certs.certificate('m1/ca.crt')}`, `${certs.certificate('ca.crt')}`);
+});
+
+test("kube-apiserver's certificate is not taken for a member's", async (t) => {
+  const certs = new Certs(t);
+  await certs.run('create --client first');
+  sign(certs, 'apiserver.crt', { extendedUsages: ['serverAuth'] });
+  assert.equal(await warningsOf(certs, 'create m1=a'), '');
 });
 
 test('lists are taken with spaces and spare commas', () => {
