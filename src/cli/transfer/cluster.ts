@@ -131,6 +131,8 @@ export class HistoryState implements State {
  * that was written since still shows that by its `modRevision`.
  */
 export class PresentState extends HistoryState {
+  /** {@link wasDeletedAfter} has said no without knowing. */
+  mayMissDeletions = false;
   #isCompacted = false;
   #hasHistory = true;
 
@@ -154,7 +156,11 @@ export class PresentState extends HistoryState {
       if (this.#hasHistory) {
         // The member that answers may be another one, so the read must be linearizable.
         const request = { key, limit: 1, keysOnly: true };
-        const { versions } = await this.cluster.call(Inspect.methods.history, request);
+        const { versions, compactRevision } = await this.cluster.call(
+          Inspect.methods.history,
+          request,
+        );
+        this.mayMissDeletions ||= versions.length === 0 && compactRevision > revision;
         return (versions[0]?.revision ?? 0) > revision;
       }
       const { count } = await this.cluster.call(KV.methods.range, {
@@ -162,9 +168,13 @@ export class PresentState extends HistoryState {
         revision,
         countOnly: true,
       });
+      this.mayMissDeletions ||= count === 0;
       return count === 1;
     } catch (error) {
-      if (isRefusal(error, 'Compacted')) return false;
+      if (isRefusal(error, 'Compacted')) {
+        this.mayMissDeletions = true;
+        return false;
+      }
       if (!isUnknownMethod(error)) throw error;
       this.#hasHistory = false;
       return this.wasDeletedAfter(key, revision);

@@ -52,6 +52,11 @@ const grave = (subject: Doubt['subject'], reason: string): Doubt => ({
   reason,
   isGrave: true,
 });
+const mild = (subject: Doubt['subject'], reason: string): Doubt => ({
+  subject,
+  reason,
+  isGrave: false,
+});
 const shown = (text: string): string => shortKey(bytesOfText(text));
 const encryptionText = (how: string): string =>
   how === '' ? 'not encrypted' : `encrypted with ${shown(how)}`;
@@ -74,13 +79,19 @@ export class Encodings {
   /** Whether `wanted` may take the place of `current`. Calls must not overlap. */
   async admits(wanted: Wanted, current: Entry | undefined): Promise<boolean> {
     const doubt = await this.#doubtAbout(wanted, current);
-    if (doubt === undefined) return true;
+    if (doubt !== undefined) this.#report(doubt, wanted.key);
+    const isAdmitted = this.#allowsOthers || doubt?.isGrave !== true;
+    if (isAdmitted) this.#surveys.expect(wanted);
+    return isAdmitted;
+  }
+
+  #report(doubt: Doubt, key: Buffer): void {
     const hasRoom = this.#doubts.size < MAX_REASONS || this.#doubts.has(doubt.reason);
-    const reason = hasRoom || !doubt.isGrave ? doubt.reason : 'in further encodings';
+    const further = doubt.isGrave ? 'in further encodings' : 'with further doubts';
+    const reason = hasRoom ? doubt.reason : further;
     const known = this.#doubts.get(reason) ?? { ...doubt, reason, keys: new Tally() };
     this.#doubts.set(reason, known);
-    known.keys.add(wanted.key);
-    return this.#allowsOthers || !doubt.isGrave;
+    known.keys.add(key);
   }
 
   /** Empty without doubts. */
@@ -110,12 +121,7 @@ export class Encodings {
     const registry = known ?? registriesOf(key)[1] ?? key;
     const resource = resourceOf(key.slice(registry.length));
     if (resource === undefined) return undefined;
-    if (form === undefined)
-      return {
-        subject: 'decoding',
-        reason: 'of Kubernetes, but in an unknown encoding',
-        isGrave: false,
-      };
+    if (form === undefined) return mild('decoding', 'of Kubernetes, but in an unknown encoding');
     const { formerKey, ownRevision: writtenAt = 0 } = wanted;
     if (formerKey?.toString('latin1').endsWith(key.slice(registry.length - 1)) === false)
       return grave('renaming', 'renamed, but with the old name in the value');
@@ -125,38 +131,58 @@ export class Encodings {
         'encrypted for another key of the store, and unreadable under this one',
       );
     const target = { registry, resource, writtenAt };
-    return (
-      lostVersionDoubt(form, current) ??
-      (await this.#formatDoubt(form, target)) ??
-      (await this.#encryptionDoubt(form.encryption, target))
-    );
+    const doubts = [
+      lostVersionDoubt(form, current),
+      ...(await this.#formatDoubts(form, target)),
+      await this.#encryptionDoubt(form.encryption, target),
+    ];
+    return doubts.find((doubt) => doubt?.isGrave) ?? doubts.find(Boolean);
   }
 
   /** Every API server reads JSON and protobuf, and Kubernetes never drops a version v1. */
-  async #formatDoubt(
+  async #formatDoubts(
     { apiVersion, encoding }: StoredForm,
     target: Target,
-  ): Promise<Doubt | undefined> {
-    if (apiVersion === undefined) return undefined;
+  ): Promise<(Doubt | undefined)[]> {
+    const definition = await this.#surveys.definitionOf(target.registry, target.resource);
+    if (definition === 'missing')
+      return [
+        mild(
+          'decoding',
+          'without their CustomResourceDefinition. Undo its key too, or install one with their version',
+        ),
+      ];
+    if (apiVersion === undefined) return [];
     const version = apiVersion.slice(groupOf(apiVersion).length);
-    const defined = await this.#surveys.versionsOf(target.registry, target.resource);
-    if (defined?.includes(version) === false)
+    if (definition?.versions.includes(version) === false)
+      return [
+        grave(
+          'decoding',
+          `in the version ${shown(version)}, which their CustomResourceDefinition lacks now`,
+        ),
+      ];
+    return [
+      definition || version === 'v1'
+        ? undefined
+        : await this.#compare('apiVersion', apiVersion, target),
+      encoding === 'cbor' ? await this.#compare('encoding', encoding, target) : undefined,
+    ];
+  }
+
+  async #compare(trait: Trait, own: string, target: Target): Promise<Doubt | undefined> {
+    const seen = await this.#surveys.search(target.registry + target.resource, trait, own);
+    if (seen.has(own)) return undefined;
+    const other = newerIn(seen, target).find((each) => groupOf(each) === groupOf(own));
+    const stored = `stored as ${shown(own)}`;
+    if (other !== undefined)
       return grave(
         'decoding',
-        `in the version ${shown(version)}, which their CustomResourceDefinition lacks now`,
+        `${stored}, while those of their kind are stored as ${shown(other)} now`,
       );
-    const compare = async (trait: Trait, own: string): Promise<Doubt | undefined> => {
-      const seen = await this.#surveys.search(target.registry + target.resource, trait, own);
-      const other = newerIn(seen, target).find((each) => groupOf(each) === groupOf(own));
-      if (seen.has(own) || other === undefined) return undefined;
-      return grave(
-        'decoding',
-        `stored as ${shown(own)}, while those of their kind are stored as ${shown(other)} now`,
-      );
-    };
-    const ofVersion =
-      defined || version === 'v1' ? undefined : await compare('apiVersion', apiVersion);
-    return ofVersion ?? (encoding === 'cbor' ? compare('encoding', encoding) : undefined);
+    const isStable = /\/v\d+$/.test(own);
+    return isStable
+      ? undefined
+      : mild('decoding', `${stored}, which no object of their kind is now`);
   }
 
   async #encryptionDoubt(own: string, target: Target): Promise<Doubt | undefined> {
@@ -179,8 +205,7 @@ export class Encodings {
       if (other !== undefined) doubt ??= against(witness.resource.slice(0, -1), other);
     }
     if (doubt !== undefined || (own === '' && resource !== 'secrets/')) return doubt;
-    const reason = 'whose encryption no object of their kind in the store confirms';
-    return { subject: 'encryption', reason, isGrave: false };
+    return mild('encryption', 'whose encryption no object of their kind in the store confirms');
   }
 }
 

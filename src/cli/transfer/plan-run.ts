@@ -50,6 +50,9 @@ interface Origin {
   endAfter?(cluster: Cluster, since: number): Promise<number | undefined>;
 }
 
+const UNSEEN_DELETIONS =
+  'warning: the history after --until is compacted, or that of etcd. So a key comes back even if it was written and deleted again later\n';
+
 /** Kubernetes' controllers usually answer a write within this time. */
 const CONTROLLERS_MS = 3000;
 /** Converting so much to YAML takes about a second. */
@@ -145,6 +148,9 @@ export class PlanRun {
       keys.changed.describe('changed meanwhile, and left alone (see --unchanged-since)'),
       keys.newer.describe('created later, and kept (see --delete-newer)'),
       line(keys.same.count, 'already right'),
+      this.#origin.until !== undefined && plan.present.mayMissDeletions && keys.create.count > 0
+        ? UNSEEN_DELETIONS
+        : '',
       plan.sideEffects.describe(),
       plan.encodings.describe(),
       plan.writes === 0 ? 'Nothing to change.\n' : '',
@@ -171,19 +177,21 @@ export class PlanRun {
       plan.order.hasObjects && keys.tooLarge.count === 0
         ? await this.#lookAgain(plan)
         : new Tally();
-    const { revision } = missing.first
-      ? await plan.present.cluster.head(missing.first)
-      : plan.present;
     const parts = [
       keys.changed.describe('changed meanwhile, and left alone'),
       keys.ended.describe('left out, because the lease has ended meanwhile'),
       keys.tooLarge.describe('too large for a transaction'),
-      missing.describe(
-        `deleted again, perhaps for lack of an owner. Restart kube-controller-manager, and preview once more with ${this.#sameMomentFlag}--unchanged-since=${revision}`,
-      ),
+      missing.describe('deleted again, or made anew by a controller'),
       `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes)}.\n`,
     ];
     terminal.write(parts.join(''));
+    if (missing.first !== undefined) {
+      const { revision } = await plan.present.cluster.head(missing.first);
+      terminal.write(
+        `note: if an owner counted as missing, restart kube-controller-manager, and preview once more with ${this.#sameMomentFlag}--unchanged-since=${revision}. ` +
+          'That also takes back the writes made since, so read its list\n',
+      );
+    }
     if (plan.keys.unsafe.count > 0)
       terminal.writeError(`warning: ${keysText(plan.keys.unsafe.count)} left out: see above\n`);
     if (plan.order.stopsDeletion) {

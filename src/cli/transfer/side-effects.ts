@@ -45,7 +45,7 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
       typeof current === 'object' && typeof wanted === 'object' && current.id !== wanted.id,
   },
   {
-    text: 'whose deletion had begun, and will go on. Choose an earlier moment to keep the object',
+    text: 'whose deletion had begun, and will go on. To keep the object, undo its key alone, to the revision before "kvorum history KEY --diff" shows deletionTimestamp',
     appliesTo: ({ wanted }) => readable(wanted)?.isBeingDeleted === true,
   },
 ];

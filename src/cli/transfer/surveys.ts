@@ -14,12 +14,16 @@ const MAX_REMEMBERED = 20_000;
 /** Of one resource. Only the ids of a KMS that changes its key all the time come near it. */
 const MAX_TRAIT_VALUES = 1000;
 const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
+/** The keys of the other built-in resources do not name their group. */
+const BUILT_IN_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
 
 const TRAITS = ['encryption', 'encoding', 'apiVersion'] as const;
 export type Trait = (typeof TRAITS)[number];
 
 /** For each value of a trait, the newest revision of an object with it. */
 type Seen = Map<string, number>;
+
+type Definition = StoredForm['definition'] | 'missing';
 
 /** What has been read of a resource. */
 interface Survey {
@@ -38,7 +42,7 @@ export class Surveys {
   /** Whether a prefix has namespaces below it. */
   readonly #isRegistry = new Map<string, boolean>();
   readonly #surveys = new Map<string, Survey>();
-  readonly #definitions = new Map<string, Pick<StoredForm, 'definition'>>();
+  readonly #definitions = new Map<string, { readonly definition: Definition }>();
 
   constructor(present: State) {
     this.#present = present;
@@ -57,22 +61,29 @@ export class Surveys {
     return undefined;
   }
 
-  /** Of a custom resource whose definition can be read. */
-  async versionsOf(registry: string, resource: string): Promise<readonly string[] | undefined> {
+  /** That of a custom resource. Undefined for other resources, and if it cannot be read. */
+  async definitionOf(registry: string, resource: string): Promise<Definition> {
     const [group = '', plural] = resource.split('/');
-    if (!group.includes('.')) return undefined;
+    if (!group.includes('.') || BUILT_IN_GROUPS.includes(group)) return undefined;
     const key = `${registry}${DEFINITIONS}${plural}.${group}`;
-    const form = await remembered<Pick<StoredForm, 'definition'>>(
+    const { definition } = await remembered<{ definition: Definition }>(
       this.#definitions,
       key,
       async () => {
         const found = await ifPermitted(() =>
           keysIn(this.#present, [rangeOfKey(latin1(key))]).next(),
         );
-        return (found?.value && formOf(found.value)) ?? {};
+        return { definition: found?.done ? 'missing' : found && formOf(found.value)?.definition };
       },
     );
-    return form.definition?.versions;
+    return definition;
+  }
+
+  /** A definition that is to be written counts for the objects that follow it. */
+  expect(entry: Entry): void {
+    const key = entry.key.toString('latin1');
+    if (key.includes(DEFINITIONS) && this.#definitions.size < MAX_REMEMBERED)
+      this.#definitions.set(key, { definition: formOf(entry)?.definition });
   }
 
   /** Reads a resource until an object has the value. That is usually its first one. */

@@ -36,6 +36,8 @@ const CART = '/registry/example.com/carts/shop/a';
 const OTHER_CART = '/registry/example.com/carts/other/a';
 const CARTS = '/registry/apiextensions.k8s.io/customresourcedefinitions/carts.example.com';
 
+const DEFINED = { [CARTS]: definition(['v1']) };
+
 /** A cluster with namespaces, whose keys were all written at revision 10. */
 function stateOf(values: Values, onRead = (_range: KeyRange): unknown => undefined): State {
   const all = Object.entries({ [NAMESPACE]: json('v1'), ...values }).map(([key, value]) => ({
@@ -99,9 +101,13 @@ const CASES: [string, Parameters<typeof verdict>, RegExp][] = [
   ['a version that the definition lacks', [CART, json('example.com/v1'), { [CARTS]: definition(['v2']) }], /^kept out .*version v1/],
   ['a definition without a stored version', [CARTS, definition(['v1']), { [CARTS]: definition(['v1', 'v2']) }], /^kept out .*lacks the version v2/],
   ['a definition with all stored versions', [CARTS, definition(['v1']), { [CARTS]: definition(['v1', 'v2'], ['v1']) }], /^written$/],
-  ['CBOR beside CBOR', [CART, CBOR, { [OTHER_CART]: CBOR }], /^written$/],
-  ['CBOR beside newer JSON', [CART, CBOR, { [OTHER_CART]: json('example.com/v1') }], /^kept out .*stored as cbor/],
-  ['JSON beside CBOR', [CART, json('example.com/v1'), { [OTHER_CART]: CBOR }], /^written$/],
+  ['CBOR beside CBOR', [CART, CBOR, { ...DEFINED, [OTHER_CART]: CBOR }], /^written$/],
+  ['CBOR beside newer JSON', [CART, CBOR, { ...DEFINED, [OTHER_CART]: json('example.com/v1') }], /^kept out .*stored as cbor/],
+  ['JSON beside CBOR', [CART, json('example.com/v1'), { ...DEFINED, [OTHER_CART]: CBOR }], /^written$/],
+  ['CBOR without anything to compare', [CART, CBOR, DEFINED], /^written warning: .*stored as cbor/],
+  ['an alpha version without anything to compare', ['/registry/jobs/a/b', json('batch/v2alpha1'), {}], /^written warning: .*batch\/v2alpha1/],
+  ['a custom object without its definition', [CART, json('example.com/v1'), {}], /^written warning: .*without their CustomResourceDefinition/],
+  ['the same under a rotated key', [CART, KEY1, { [NAMESPACE]: KEY2 }], /^kept out/],
   ['an unknown encoding', [CART, '\x28\xb5\x2f\xfd', {}], /^written warning: .*unknown encoding/],
   ['a broken object', [SECRET, 'k8s\0\xff', {}], /^written warning: .*unknown encoding/],
   ['a key of the API server that is no object', ['/registry/health', 'x', {}], /^written$/],
@@ -118,6 +124,13 @@ test('when asked, it writes with the same warning, and says what to restart', as
     encodings.describe(),
     /^warning: 1 key encrypted with.*restart every kube-apiserver\.\n$/s,
   );
+});
+
+test('a definition that comes back counts for its objects', async () => {
+  const encodings = new Encodings(stateOf({}), false);
+  assert.ok(await encodings.admits(entry(CARTS, definition(['v2'])), undefined));
+  assert.ok(await encodings.admits(entry(CART, json('example.com/v2')), undefined));
+  assert.equal(encodings.describe(), '');
 });
 
 test('a resource is read once, and other data causes no reads', async () => {

@@ -160,7 +160,8 @@ describe('a printed line', () => {
       await store.kvorum(`compaction ${revision}`);
       await untilSaved(`file://${backup}`, revision);
       await store.refuses(`${row?.line}`, /has been compacted. Name the backup/);
-      await confirm(`${row?.line} --from=${from}`);
+      const output = await confirm(`${row?.line} --from=${from}`);
+      assert.match(output, /warning: the history after --until is compacted/);
       assert.deepEqual(await store.content('/saved/'), {
         ...keys,
         '/saved/1': 'later',

@@ -268,7 +268,7 @@ describe('undo', () => {
       stdout,
       /2 keys deleted again.*\n(?: {2}\/registry\/pods\/a\/[bd]\n){2}Done: 1 of 3/,
     );
-    const [, flag] = /once more with (\S+):/.exec(stdout) ?? [];
+    const [, flag] = /once more with (\S+)\. That also takes back/.exec(stdout) ?? [];
     assert.match(await store.kvorum(`${undo} ${flag}`), /^1 key to create.*1 key to replace/s);
   });
 
