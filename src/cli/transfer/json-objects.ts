@@ -1,6 +1,8 @@
 /** Cuts JSON of any length into its objects, for `JSON.parse`: `etcdctl get -w json` writes a whole store in one line. */
+
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
+import { bytesOfText } from '../../base/byte-text.js';
 
 /** Far above the largest request of a server, in base64. */
 const MAX_OBJECT_LENGTH = 128 * 1024 * 1024;
@@ -75,7 +77,7 @@ function readableHead(head: Buffer): Buffer {
   const [line] =
     /^\{"kvorum_export".*\n/.exec(head.toString('latin1', 0, HEAD_BYTES).replace('\r', ' ')) ?? [];
   if (line === undefined || isUtf8(head.subarray(0, line.length))) return head;
-  const ascii = Buffer.from(line.replace(/[\x80-\xff]/g, '?'));
+  const ascii = bytesOfText(line.replace(/[\x80-\xff]/g, '?'));
   return Buffer.concat([ascii, head.subarray(line.length)]);
 }
 

@@ -20,7 +20,8 @@ export class Tally {
   readonly #named: { readonly key: Buffer; readonly values: Values | undefined }[] = [];
 
   add(key: Buffer, values?: Values): void {
-    if (++this.count <= MAX_NAMED_KEYS) this.#named.push({ key: Buffer.from(key), values });
+    if (++this.count <= MAX_NAMED_KEYS)
+      this.#named.push({ key: Buffer.copyBytesFrom(key), values });
   }
 
   get first(): Buffer | undefined {
