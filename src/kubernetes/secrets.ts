@@ -61,16 +61,18 @@ const NAME = /^[\w.:/@+ -]{0,317}$/;
 const FIELD_NAME = /^(?:\.|f:[\w./-]{1,317}|k:\{"uid":"[\w-]*"\})$/;
 const FINALIZER_NAME = /^(?:\.|v:"[\w./-]{1,317}")$/;
 
-/** The prefixes of Kubernetes and of OpenShift. They may follow the prefix of a tenant. */
-const SECRETS_KEY = /\/(?:registry|kubernetes\.io)\/secrets\//;
+/** The prefixes of Kubernetes and of OpenShift. After the prefix of a tenant, a namespace and a name must follow. */
+const SECRETS_KEY =
+  /^\/(?:registry|kubernetes\.io)\/secrets\/|\/(?:registry|kubernetes\.io)\/secrets\/[^/]+\/[^/]+$/;
 /** An API server may have any `--etcd-prefix`, but other programs have such keys too. */
 const POSSIBLE_SECRETS_KEY = /\/secrets\/[^/]+\/[^/]+$/;
 /** In JSON, also inside a string, and in YAML. In CBOR, the letter before the name gives its length. */
 const SECRET_KIND = /kind(?:[\\"'\s:]{1,20}Secret(?:List)?\b|[Ff]Secret|[Jj]SecretList)/;
-const SECRET_DATA = /(?<!meta)data(?![a-z])|stringData/;
+/** As the name of a field, in the same spellings. */
+const SECRET_DATA = /(?<!meta)data[\\"'\s]{0,20}:|[Dd]data|stringData/;
 const PROTOBUF_KIND = '\x12\x06Secret';
 
-export const isSecretsKey = (key: string): boolean => SECRETS_KEY.test(key);
+const isSecretsKey = (key: string): boolean => SECRETS_KEY.test(key);
 
 /** Whether a text has a Secret with its data in it. A mere reference to a Secret has no data. */
 const quotesSecret = (text: string): boolean => SECRET_KIND.test(text) && SECRET_DATA.test(text);

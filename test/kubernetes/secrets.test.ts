@@ -106,12 +106,14 @@ test('what identifies a Secret is shown', () => {
 test('references to Secrets, and the values of other programs, are not masked', () => {
   const spec = { refs: [{ kind: 'Secret', name: 'db' }] };
   const annotations = {
-    applied: JSON.stringify({ metadata: {}, spec }),
+    applied: JSON.stringify({ metadata: { namespace: 'data' }, spec }),
     store: '{"kind":"SecretStore","data":[]}',
   };
   const gateway = json({ apiVersion: 'a.io/v1', kind: 'Gateway', metadata: { annotations }, spec });
   assert.equal(toDocument(gateway, USUAL).isMasked, false);
-  assert.equal(showValue(Buffer.from('on'), Buffer.from('/app/secrets/rotation/enabled')), 'on');
+  for (const key of ['/app/secrets/rotation/enabled', '/docker/registry/secrets/enabled'])
+    assert.equal(showValue(Buffer.from('on'), Buffer.from(key)), 'on');
+  assertMasked(Buffer.from('sesame'), `/tenant${KEY}`);
 });
 
 test('a diff shows which masked value has changed, also if its size has not', () => {
