@@ -70,6 +70,17 @@ for (const [program, name, pack, what] of [
     assert.ok(readFileSync(join(directory, 'unpacked', unpacked)).equals(SNAPSHOT));
   });
 
+test('an archive in another one is unpacked by two printed commands', async (t) => {
+  if (requireProgram(t, 'xz') === undefined) return;
+  const directory = directoryWithSnapshot(t);
+  shell('tar -c monday | xz -0 > backup.xz', directory);
+  for (const name of ['backup.xz', 'unpacked/snapshot.db']) {
+    const { output } = await etcdutl('snapshot', 'status', join(directory, name));
+    shell(output.slice(output.indexOf('mkdir')), directory);
+  }
+  assert.ok(readFileSync(join(directory, 'unpacked/inner/monday')).equals(SNAPSHOT));
+});
+
 test('--from, a backup command and a first start name an archive too', async (t) => {
   const directory = directoryWithSnapshot(t);
   const path = join(directory, 'a.tar');
@@ -102,6 +113,7 @@ test('a snapshot is read from a pipe, plain or gzip', async (t) => {
   for (const content of [SNAPSHOT, GZIP])
     assert.deepEqual(await status(pipeWith(t, content)), expected);
   assert.match((await status(pipeWith(t, ''))).output, /the pipe .* is empty/);
+  assert.match((await status('/dev/zero')).output, /is not a snapshot/);
   const tar = shell('tar -c monday', directoryWithSnapshot(t));
   assert.match((await status(pipeWith(t, tar))).output, /the pipe .* has a tar archive/);
 });

@@ -1,5 +1,5 @@
 /** Recognises archives and snapshots by their first bytes, to say what a source is that cannot be read. */
-import { resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
 import { BackupError } from '../errors.js';
 
@@ -33,6 +33,8 @@ const begins = (head: Buffer, { offset, magic }: Pick<Format, 'offset' | 'magic'
 
 export const isGzip = (head: Buffer): boolean => begins(head, GZIP);
 
+export const isSnapshot = (head: Buffer): boolean => begins(head, BOLT);
+
 /** Whether a file is a snapshot, or is packed and may contain one. */
 export const mayBeSnapshot = (head: Buffer): boolean =>
   [BOLT, GZIP, ...FORMATS].some((format) => begins(head, format));
@@ -52,19 +54,21 @@ export function refuseArchive(head: Buffer, { name, is }: Origin, isInGzip = fal
     throw new BackupError(`the pipe ${name} has ${problem}. Unpack it, and pass only the snapshot`);
   // An absolute path is no option, and tar does not take it for a remote host if it has a colon.
   const path = is === 'path' ? resolve(name) : `./${name}`;
+  // An archive may have come out of another one.
+  const target = basename(dirname(path)) === TARGET ? `${TARGET}/inner` : TARGET;
   // Of these programs only tar also removes gzip.
   const unpack =
     isInGzip && format.program !== 'tar'
-      ? `${shellLine('gzip', '-dc', path)} > ${TARGET}/content`
-      : unpackCommand(format.program, path);
+      ? `${shellLine('gzip', '-dc', path)} > ${target}/content`
+      : unpackCommand(format.program, path, target);
   const steps = is === 'path' ? 'Unpack it' : 'Download it, unpack it';
   throw new BackupError(
-    `${name} is ${problem}. ${steps}, and name the snapshot in it: mkdir ${TARGET} && ${unpack}`,
+    `${name} is ${problem}. ${steps}, and name the snapshot in it: mkdir ${target} && ${unpack}`,
   );
 }
 
-function unpackCommand(program: string, path: string): string {
-  if (program === 'unzip') return shellLine('unzip', path, '-d', TARGET);
-  if (program === 'tar' || TAR_NAME.test(path)) return shellLine('tar', '-xf', path, '-C', TARGET);
-  return `${shellLine(program, '-dc', path)} > ${TARGET}/snapshot.db`;
+function unpackCommand(program: string, path: string, target: string): string {
+  if (program === 'unzip') return shellLine('unzip', path, '-d', target);
+  if (program === 'tar' || TAR_NAME.test(path)) return shellLine('tar', '-xf', path, '-C', target);
+  return `${shellLine(program, '-dc', path)} > ${target}/snapshot.db`;
 }

@@ -11,7 +11,14 @@ import { createGunzip } from 'node:zlib';
 import type { Disk } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError } from '../errors.js';
-import { HEAD_BYTES, isGzip, mayBeSnapshot, type Origin, refuseArchive } from './archives.js';
+import {
+  HEAD_BYTES,
+  isGzip,
+  isSnapshot,
+  mayBeSnapshot,
+  type Origin,
+  refuseArchive,
+} from './archives.js';
 import { directoryOf, openStorage } from './open.js';
 import type { BackupStorage } from './storage.js';
 
@@ -66,7 +73,7 @@ export async function plainPathOf(file: SourceFile, disk: Disk): Promise<string 
 
 /**
  * Downloads and unpacks a snapshot.
- * @throws BackupError if it is an archive, or an empty pipe
+ * @throws BackupError if it is an archive, or a pipe without a snapshot
  */
 export async function copyPlain(file: SourceFile, path: string, disk: Disk): Promise<void> {
   const { origin, blocks } = openSource(file, disk);
@@ -76,6 +83,9 @@ export async function copyPlain(file: SourceFile, path: string, disk: Disk): Pro
   const plain = await peek(unpacked(packed.all), HEAD_BYTES);
   try {
     refuseArchive(plain.head, origin, isGzip(packed.head));
+    // A device such as /dev/zero never ends.
+    if (origin.is === 'pipe' && !isSnapshot(plain.head))
+      throw new BackupError(`what comes from the pipe ${origin.name} is not a snapshot`);
     const copy = await disk.open(path, 'create');
     await writeBlocks(copy, plain.all).finally(() => copy.close());
   } finally {

@@ -8,7 +8,7 @@ export function openErrorText(path: string, error: unknown): string {
 }
 
 /** These are links to what the process has open, which may be a regular file. */
-const OPEN_DESCRIPTOR = /^\/(?:dev\/(?:std(?:in|out|err)$|fd\/)|proc\/[^/]+\/fd\/)/;
+const OPEN_DESCRIPTOR = /^\/(?:dev\/std(?:in|out|err)|(?:dev|proc\/[^/]+)\/fd\/\d+)$/;
 
 /**
  * A snapshot gets its name by a rename, which would replace a pipe or a device instead of writing to it.
