@@ -128,11 +128,11 @@ describe('etcdctl', () => {
     assert.match(await greeting(port, (await startProxy(t)).address), /^direct: .* timeout$/);
   });
 
-  test('names the proxy, but not its password, if both ways fail', async (t) => {
+  test('names both failures, but not the password', async (t) => {
     const [port = 0] = await freePorts(1);
     const { address } = await startProxy(t, 407);
     await assert.rejects(greeting(port, `u:secret@${address}`), {
-      message: `the proxy ${address} does not connect to 0.0.0.0:${port}: it answers with status 407`,
+      message: `the proxy ${address} does not connect to 0.0.0.0:${port}: it answers with status 407; directly: connect ECONNREFUSED 0.0.0.0:${port}`,
     });
   });
 });

@@ -2,7 +2,6 @@
 import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
-import { errorText } from '../errors.js';
 import { type DialDependencies, dial, type TcpTarget, unlessAborted } from './net.js';
 import { proxyFor } from './proxy.js';
 
@@ -21,35 +20,48 @@ export function tunnelProxyFor(
   return proxy !== undefined && /^https?:$/.test(proxy.protocol) ? proxy : undefined;
 }
 
-/**
- * Asks a proxy for a connection. Like Go's gRPC client, this speaks no TLS to the proxy, whatever its URL says. So
- * the password of an `https` proxy is not sent.
- * @throws Error that names the proxy, without its password
- */
+/** Names the proxy, without its password. */
+export const tunnelFailure = (proxy: URL, target: TcpTarget, reason: string): string =>
+  `the proxy ${proxy.host} does not connect to ${authorityOf(target)}: ${reason}`;
+
+/** Like Go's gRPC client, this speaks no TLS to the proxy, whatever its URL says. */
+function dialProxy(proxy: URL, target: TcpTarget, dependencies: DialDependencies): Promise<Socket> {
+  const host = proxy.hostname.replace(/^\[|\]$/g, '');
+  const port = Number(proxy.port || (proxy.protocol === 'http:' ? 80 : 443));
+  return dial({ ...target, host, port }, dependencies);
+}
+
+/** Asks a proxy for a connection. Word its errors with {@link tunnelFailure}. */
 export async function tunnel(
   proxy: URL,
   target: TcpTarget,
   dependencies: DialDependencies,
 ): Promise<Socket> {
-  const isPlain = proxy.protocol === 'http:';
-  const host = proxy.hostname.replace(/^\[|\]$/g, '');
-  const port = Number(proxy.port || (isPlain ? 80 : 443));
-  const path = authorityOf(target);
-  const user = Buffer.from(percentDecode(`${proxy.username}:${proxy.password}`)).toString('base64');
-  const login = isPlain && proxy.username !== '' ? { 'Proxy-Authorization': `Basic ${user}` } : {};
-  let socket: Socket | undefined;
+  const socket = await dialProxy(proxy, target, dependencies);
   try {
-    socket = await dial({ ...target, host, port }, dependencies);
-    await unlessAborted(askToConnect(socket, path, login), dependencies.signal);
+    await unlessAborted(askToConnect(socket, proxy, target), dependencies.signal);
     return socket;
   } catch (error) {
-    socket?.destroy();
-    const reason = errorText(error);
-    throw new Error(`the proxy ${proxy.host} does not connect to ${path}: ${reason}`);
+    socket.destroy();
+    throw error;
   }
 }
 
-function askToConnect(socket: Socket, path: string, login: Record<string, string>): Promise<void> {
+/**
+ * Some proxies grant every tunnel, so only bytes from the server show that one works. Call this when the tunnel is
+ * granted. The result tells whether bytes have arrived since, whoever has read them.
+ */
+export function watchForBytes(socket: Socket): () => boolean {
+  const ofProxyBytes = socket.bytesRead - socket.readableLength;
+  return () => socket.bytesRead > ofProxyBytes;
+}
+
+/** `socket` is connected to the proxy. It has no TLS, so the password of an `https` proxy is not sent. */
+export function askToConnect(socket: Socket, proxy: URL, target: TcpTarget): Promise<void> {
+  const path = authorityOf(target);
+  const user = Buffer.from(percentDecode(`${proxy.username}:${proxy.password}`)).toString('base64');
+  const hasLogin = proxy.protocol === 'http:' && proxy.username !== '';
+  const login = hasLogin ? { 'Proxy-Authorization': `Basic ${user}` } : {};
   return new Promise((resolve, reject) => {
     const headers = { Host: path, Connection: 'keep-alive', ...login };
     request({ method: 'CONNECT', path, headers, createConnection: () => socket })

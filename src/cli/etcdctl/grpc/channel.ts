@@ -8,7 +8,7 @@ import { asError, GrpcCode } from '../../../base/errors.js';
 import { type Address, hostOf, parseEndpoint } from './endpoint.js';
 import { Http2Client, PrefaceError } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
-import { reach } from './route.js';
+import { RouteError, reach, reasonOf } from './route.js';
 import { CallError } from './status.js';
 import { RpcStream } from './stream.js';
 import { encodeTimeout, MAX_TIMER_MS } from './timeouts.js';
@@ -175,18 +175,29 @@ export class Channel {
   }
 
   async #connect(deadlineMs: number): Promise<Http2Client> {
-    const client = new Http2Client(await this.#dial(this.#dialTimeoutMs(deadlineMs)));
+    const secure = await this.#securing();
+    const greeted = new Map<Socket, Http2Client>();
+    const greet = async (socket: Socket, signal: AbortSignal): Promise<void> => {
+      const client = new Http2Client(secure(socket));
+      const giveUp = (): void => client.close(new Error(TIMED_OUT));
+      const timer = setTimeout(giveUp, this.#dialTimeoutMs(deadlineMs));
+      signal.addEventListener('abort', giveUp);
+      try {
+        await client.opened;
+        greeted.set(socket, client);
+      } finally {
+        clearTimeout(timer);
+        signal.removeEventListener('abort', giveUp);
+      }
+    };
+    const { onDirect } = this.options;
+    const route = { timeoutMs: this.#dialTimeoutMs(deadlineMs), onDirect, greet };
+    const client = greeted.get(await reach(this.#address, route));
+    if (client === undefined) throw new Error('the server has not been greeted');
     client.onUnavailable = () => {
       this.#client = undefined;
       this.#isConnected = false;
     };
-    const giveUp = (): void => client.close(new Error(TIMED_OUT));
-    const timer = setTimeout(giveUp, this.#dialTimeoutMs(deadlineMs));
-    try {
-      await client.opened;
-    } finally {
-      clearTimeout(timer);
-    }
     this.#isConnected = client.isAvailable;
     this.lastFailure = undefined;
     this.#mayProbe = false;
@@ -194,14 +205,13 @@ export class Channel {
     return client;
   }
 
-  async #dial(timeoutMs: number): Promise<Socket> {
-    const address = this.#address;
-    const route = { timeoutMs, onDirect: this.options.onDirect };
+  /** A function that adds TLS to a connection, if this channel uses it. */
+  async #securing(): Promise<(socket: Socket) => Socket> {
     const tls = this.#tls;
-    if (tls === undefined) return reach(address, route);
+    if (tls === undefined) return (socket) => socket;
     // Loaded here, since it takes as long as half of a short command.
     const { dialTls } = await import('./tls-socket.js');
-    return dialTls({ host: hostOf(address), socket: await reach(address, route) }, tls);
+    return (socket) => dialTls({ host: hostOf(this.#address), socket }, tls);
   }
 }
 
@@ -216,18 +226,7 @@ const isTimeout = (error: unknown): boolean => asError(error).message.endsWith(T
 
 /** Whether a connection has failed in the way it does if only one side uses TLS. */
 function isNotUnderstood(error: unknown): boolean {
+  if (error instanceof RouteError) return isNotUnderstood(error.cause);
   const { code = '' } = asError(error) as NodeJS.ErrnoException;
   return error instanceof PrefaceError || NOT_TLS_CODES.includes(code);
-}
-
-/**
- * Why there is no connection. OpenSSL's text around its reason is removed, because it does not help
- * users.
- */
-function reasonOf(error: unknown): string {
-  const { message } = asError(error);
-  const [, alert, reason] =
-    /SSL routines:[^:]*:(?:(?:ssl|tls)v\d+ (alert) )?([^:]+):/.exec(message) ?? [];
-  if (reason === undefined) return message;
-  return `${alert === undefined ? '' : 'remote error: '}tls: ${reason}`;
 }
