@@ -97,7 +97,11 @@ export async function startMember(
   const limits = connectionBudget(maxOpenFiles());
   const peerTls = tlsOptions('peer', config, tools);
   const clientTls = tlsOptions('client', config, tools);
-  const connector = new NodePeerConnector(connectTls(peerTls, tools), localAddress(config, log));
+  const connector = new NodePeerConnector(
+    connectTls(peerTls, tools),
+    localAddress(config, log),
+    logger.child('peer/dialer'),
+  );
   const network = new HttpPeerNetwork(connector);
   // 2. Open the sockets. A taken address ends the start before the data is touched.
   const { repairs, witness } = run;

@@ -5,6 +5,7 @@ import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { systemClock } from '../base/clock.js';
 import { dialing, requestOver } from '../base/go/http-client.js';
 import { type Attempt, PROBE_AFTER_MS, resolveAll } from '../base/go/net.js';
+import { silentLogger } from '../base/logger.js';
 import { PeerDialer } from './dialer.js';
 import { NameLookup } from './name-lookup.js';
 import type { PeerUrl } from './peer-url.js';
@@ -50,11 +51,16 @@ export class NodePeerConnector implements PeerConnector {
   #httpsAgent: HttpsAgent | undefined;
 
   /** `localAddress` is the source address of this machine's connections. */
-  constructor(tls: PeerTls = () => ({}), localAddress?: string, environment = process.env) {
+  constructor(tls: PeerTls = () => ({}), localAddress?: string, logger = silentLogger) {
     const clock = systemClock;
     const { resolve } = new NameLookup({ clock, resolve: resolveAll });
     this.#tls = tls;
-    this.#dialer = new PeerDialer(localAddress, { clock, resolve, environment });
+    this.#dialer = new PeerDialer(localAddress, {
+      clock,
+      logger,
+      resolve,
+      environment: process.env,
+    });
   }
 
   request({ url, method, path, headers, reuseConnection }: ConnectorRequest): ClientRequest {

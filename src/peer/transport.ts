@@ -58,7 +58,7 @@ export class PeerTransport {
       clock,
       logger,
       limitedLog: new LimitedLog({ clock, logger }),
-      connector: dependencies.connector ?? new NodePeerConnector(options.tls),
+      connector: dependencies.connector ?? new NodePeerConnector(options.tls, undefined, logger),
       handlers,
       inbox: new Inbox({ scope: clock, receive: (messages) => handlers.receive(messages) }),
       reports: new Reports({ scope: clock, handlers }),

@@ -14,6 +14,7 @@ import {
   unlessAborted,
 } from '../../src/base/go/net.js';
 import { tunnelProxyFor } from '../../src/base/go/tunnel.js';
+import { silentLogger } from '../../src/base/logger.js';
 import { reach } from '../../src/cli/etcdctl/grpc/route.js';
 import { PeerDialer } from '../../src/peer/dialer.js';
 import { parsePeerUrl } from '../../src/peer/peer-url.js';
@@ -143,6 +144,7 @@ describe('a member', () => {
     const clock = new ManualClock();
     const dialer = new PeerDialer(undefined, {
       clock,
+      logger: silentLogger,
       environment: { HTTP_PROXY: address },
       async resolve(name) {
         if (name !== 'near.test') throw new Error('no such host');

@@ -53,6 +53,7 @@ test('all reach each other only through a forward proxy', { skip }, async (t) =>
   etcd('grpc-proxy start --endpoints=https://192.0.2.2:12379 --insecure-skip-tls-verify');
   assert.equal(await etcdctl('--endpoints=127.0.0.1:23790 get a'), 'a\nb\n');
   await proxy.waitForOutput('192.0.2.8:4317');
+  await members[0]?.waitForError('reached a peer through the proxy');
 });
 
 test('localhost is 127.0.0.1 too, where the network has only IPv6', { skip }, async (t) => {

@@ -73,6 +73,23 @@ export async function dial(target: TcpTarget, dependencies: DialDependencies): P
   return firstConnected(attempts, HEAD_START_MS, dependencies);
 }
 
+/** Begins the lookup of {@link dial}, and waits for it up to `patienceMs`. Returns a resolver with that lookup's result. */
+export async function lookUpAhead(
+  { host, localAddress = '' }: TcpTarget,
+  patienceMs: number,
+  { signal, resolve = resolveAll, clock = systemClock }: DialDependencies,
+): Promise<Resolve> {
+  if (isIP(host) !== 0) return resolve;
+  const lookup = resolve(host || 'localhost', isIP(localAddress));
+  let cancel = (): void => {};
+  const waited = new Promise<unknown>((goOn) => {
+    cancel = clock.setTimeout(() => goOn(undefined), patienceMs);
+    lookup.then(goOn, goOn);
+  });
+  await unlessAborted(waited, signal).finally(cancel);
+  return () => lookup;
+}
+
 /** One way to a server. It must reject when the signal is aborted. */
 export type Attempt = (signal: AbortSignal) => Promise<Socket>;
 
