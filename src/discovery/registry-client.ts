@@ -1,18 +1,11 @@
-import {
-  type CallOptions,
-  Client,
-  credentials,
-  Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js';
+import { type CallOptions, type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { splitEndpoint } from '../base/go/endpoint.js';
 import { grpcRoutes } from '../base/go/proxy.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { Auth, KV, Watch, type WatchResponse } from '../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../proto/generated/mvccpb.js';
-import { DialerCredentials } from '../transport/grpc-js-credentials.js';
+import { grpcClient } from '../transport/grpc-js-client.js';
 import { readTlsClient, type TlsClient, tlsDialer } from '../transport/index.js';
 import type { Registry, RegistryEntry, RegistryListing } from './registry.js';
 
@@ -48,11 +41,10 @@ export class RegistryClient implements Registry {
       return grpcRoutes(server.target, process.env).map((route) => ({ ...server, route }));
     });
     this.#clients = ways.map(({ target, isSecure, route }) => {
-      const options = { ...keepalive, ...route.options };
-      if (!isSecure) return new Client(route.target, credentials.createInsecure(), options);
+      if (!isSecure) return grpcClient(route, undefined, keepalive);
       tls ??= tlsClientOf(config);
       const dial = tlsDialer(tls, { host: config.serverName || hostOf(target) });
-      return new Client(route.target, new DialerCredentials(dial), options);
+      return grpcClient(route, dial, keepalive);
     });
   }
 

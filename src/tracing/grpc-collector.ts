@@ -1,5 +1,6 @@
-import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { type Client, type ServiceError, status } from '@grpc/grpc-js';
 import { grpcRoutes } from '../base/go/proxy.js';
+import { grpcClient } from '../transport/grpc-js-client.js';
 import { EXPORT_PATH } from './otlp.js';
 import { type Collector, CollectorUnreachableError } from './span-queue.js';
 
@@ -25,9 +26,8 @@ export class GrpcCollector implements Collector {
   send(request: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       const routes = grpcRoutes(this.#address, process.env);
-      const { target, options: channel } = routes[this.#turn % routes.length] ?? routes[0];
       // Throws for an invalid address.
-      this.#client ??= new Client(target, credentials.createInsecure(), channel);
+      this.#client ??= grpcClient(routes[this.#turn % routes.length] ?? routes[0]);
       const options = { deadline: Date.now() + TIMEOUT_MS };
       const answered = (error: ServiceError | null): void => {
         if (error !== null && UNREACHABLE.has(error.code) && routes.length > 1) {

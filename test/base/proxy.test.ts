@@ -5,8 +5,8 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, connect, type Server } from 'node:net';
 import { pipeline } from 'node:stream';
 import { test } from 'node:test';
-import { Client, credentials } from '@grpc/grpc-js';
 import { grpcRoute, proxyFor } from '../../src/base/go/proxy.js';
+import { grpcClient } from '../../src/transport/grpc-js-client.js';
 
 test('NO_PROXY takes the forms that Go takes', () => {
   const cases: [list: string, direct: string, proxied: string][] = [
@@ -72,10 +72,10 @@ test('a gRPC call passes the tunnel of a proxy', async (t) => {
     socket.write('HTTP/1.1 200 OK\r\n\r\n');
     pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
   });
-  const { target, options } = grpcRoute('a.test:1', {
+  const route = grpcRoute('a.test:1', {
     https_proxy: `u:p%40@127.0.0.1:${await listen(proxy)}`,
   });
-  const client = new Client(target, credentials.createInsecure(), options);
+  const client = grpcClient(route);
   t.after(() => client.close());
   await new Promise((resolve) =>
     client.makeUnaryRequest('/a/b', () => Buffer.of(), String, '', resolve),

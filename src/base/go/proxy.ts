@@ -1,7 +1,6 @@
 /** Chooses a proxy from the environment by the rules of Go's `http.ProxyFromEnvironment`. */
 
 import { BlockList, isIP } from 'node:net';
-import { unescape as percentDecode } from 'node:querystring';
 import { domainToASCII } from 'node:url';
 
 const THIS_MACHINE = ['127.0.0.0/8', '::1'];
@@ -60,6 +59,8 @@ function isInNetwork(host: string, network: string, bits?: number): boolean {
 export interface GrpcRoute {
   readonly target: string;
   readonly options: Readonly<Record<string, string | number>>;
+  /** Set if `target` is a proxy, which must be asked for a tunnel to this server. */
+  readonly tunnel?: { readonly proxy: URL; readonly host: string; readonly port: number };
 }
 
 /**
@@ -72,21 +73,17 @@ export function grpcRoute(target: string, environment: NodeJS.ProcessEnv): GrpcR
   const address = target.replace(/^dns:(?!\d+$)\/*/, '');
   if (address.startsWith('unix:') || !URL.canParse(`https://${address}`)) return direct;
   const { grpc_proxy, https_proxy, no_grpc_proxy, NO_PROXY, no_proxy } = environment;
-  const proxy = proxyFor(new URL(`https://${address}`), {
+  const server = new URL(`https://${address}`);
+  const proxy = proxyFor(server, {
     HTTPS_PROXY: grpc_proxy || https_proxy,
     NO_PROXY: no_grpc_proxy || [NO_PROXY, no_proxy].join(),
   });
-  // grpc-js speaks nothing else to a proxy.
   if (proxy?.protocol !== 'http:') return direct;
-  const { hostname, port, username, password } = proxy;
+  const host = server.hostname.replace(/^\[|\]$/g, '');
   return {
-    target: `dns:${hostname}:${port || 80}`,
-    options: {
-      ...direct.options,
-      'grpc.default_authority': address,
-      'grpc.http_connect_target': `dns:${address}`,
-      ...(username && { 'grpc.http_connect_creds': percentDecode(`${username}:${password}`) }),
-    },
+    target: `dns:${proxy.hostname}:${proxy.port || 80}`,
+    options: { ...direct.options, 'grpc.default_authority': address },
+    tunnel: { proxy, host, port: Number(server.port || 443) },
   };
 }
 

@@ -1,7 +1,7 @@
-import { Client, connectivityState, credentials } from '@grpc/grpc-js';
+import { type Client, connectivityState } from '@grpc/grpc-js';
 import { splitEndpoint } from '../../base/go/endpoint.js';
 import { type GrpcRoute, grpcRoutes } from '../../base/go/proxy.js';
-import { DialerCredentials } from '../../transport/grpc-js-credentials.js';
+import { grpcClient } from '../../transport/grpc-js-client.js';
 import type { TlsConnector } from '../../transport/index.js';
 
 export interface EndpointOptions {
@@ -28,6 +28,8 @@ export interface EndpointDependencies {
 /** Delay before the first attempt to reconnect; it grows with each further attempt. */
 const FIRST_RETRY_MS = 100;
 const MAX_RETRY_MS = 2000;
+/** After this time without a direct connection, the proxy of the environment is tried as well. */
+const DIRECT_HEAD_START_MS = 1000;
 
 /**
  * A connection has ids for 2^30 calls. When they are used up, Node fails each further call, and grpc-js keeps the connection.
@@ -44,8 +46,10 @@ export class Endpoint {
   readonly tls: TlsConnector | undefined;
   /** The direct way, and the one through the proxy of the environment if there is one. The first is in use. */
   #routes: [GrpcRoute, ...GrpcRoute[]];
-  /** The client of the other route, while the one in use has no connection. */
+  /** The client of the other route, until there is a direct connection. */
   #rival: Client | undefined;
+  /** Runs while the direct way has its head start. */
+  #headStart: NodeJS.Timeout | undefined;
   readonly #host: string | undefined;
   readonly #options: EndpointOptions;
   readonly #onReady: () => void;
@@ -80,8 +84,8 @@ export class Endpoint {
 
   close(): void {
     this.#isClosed = true;
+    this.#dropRival();
     this.#nextClient?.close();
-    this.#rival?.close();
     this.#client.close();
   }
 
@@ -90,25 +94,31 @@ export class Endpoint {
     if (this.#nextClient !== undefined) return;
     const next = this.#connect();
     this.#nextClient = next;
-    next.waitForReady(Number.POSITIVE_INFINITY, (error) => {
-      if (error !== undefined || this.#isClosed) return;
+    whenReady(next, () => {
       this.#nextClient = undefined;
       this.#changeTo(next);
     });
   }
 
-  /** Tries the other route as well, and changes to it if it connects first. */
+  /** Tries the other route as well, and changes to it when it connects. */
   #tryOtherRoute(): void {
     const [current, other] = this.#routes;
     if (other === undefined || this.#rival !== undefined) return;
     const rival = this.#connect(other);
     this.#rival = rival;
-    rival.waitForReady(Number.POSITIVE_INFINITY, (error) => {
-      if (error !== undefined || this.#isClosed || this.#rival !== rival) return;
+    whenReady(rival, () => {
       this.#routes = [other, current];
       this.#rival = undefined;
+      this.#headStart = undefined;
       this.#changeTo(rival);
     });
+  }
+
+  #dropRival(): void {
+    clearTimeout(this.#headStart);
+    this.#headStart = undefined;
+    this.#rival?.close();
+    this.#rival = undefined;
   }
 
   #changeTo(next: Client): void {
@@ -121,9 +131,7 @@ export class Endpoint {
 
   #connect(route = this.#routes[0]): Client {
     const { keepaliveTimeMs, keepaliveTimeoutMs } = this.#options;
-    const dial = this.tls?.dialer(this.#host);
-    const channel = dial === undefined ? credentials.createInsecure() : new DialerCredentials(dial);
-    return new Client(route.target, channel, {
+    return grpcClient(route, this.tls?.dialer(this.#host), {
       // The proxy itself limits the size of requests.
       'grpc.max_send_message_length': -1,
       'grpc.max_receive_message_length': this.#options.maxReceiveBytes || -1,
@@ -134,7 +142,6 @@ export class Endpoint {
       'grpc.service_config_disable_resolution': 1,
       // Otherwise a new client would use the connection of the one that it replaces.
       'grpc.use_local_subchannel_pool': 1,
-      ...route.options,
       ...(keepaliveTimeMs > 0
         ? {
             'grpc.keepalive_time_ms': Math.max(keepaliveTimeMs, MIN_KEEPALIVE_TIME_MS),
@@ -151,11 +158,24 @@ export class Endpoint {
     const channel = this.#client.getChannel();
     const state = channel.getConnectivityState(true);
     this.isReady = state === connectivityState.READY;
-    if (this.isReady) {
-      this.#rival?.close();
-      this.#rival = undefined;
-      this.#onReady();
-    } else this.#tryOtherRoute();
+    // The direct way replaces even a proxy that works, which may have been quicker only once.
+    if (this.#routes[0].tunnel !== undefined) this.#tryOtherRoute();
+    else if (this.isReady) this.#dropRival();
+    else this.#headStart ??= setTimeout(() => this.#tryOtherRoute(), DIRECT_HEAD_START_MS);
+    if (this.isReady) this.#onReady();
     channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#follow());
+  }
+}
+
+/** Connects, and calls back unless the client is closed before. grpc-js's `waitForReady` would revive a closed client. */
+function whenReady(client: Client, onReady: () => void): void {
+  const channel = client.getChannel();
+  const state = channel.getConnectivityState(false);
+  if (state === connectivityState.READY) onReady();
+  else if (state !== connectivityState.SHUTDOWN) {
+    channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () =>
+      whenReady(client, onReady),
+    );
+    channel.getConnectivityState(true);
   }
 }
