@@ -1,4 +1,5 @@
 /** Words the errors of the operating system as Go does: `open /a: read-only file system`. */
+import { getSystemErrorMap } from 'node:util';
 
 /** Node's wording: `EROFS: read-only file system, rename '/a' -> '/b'`. It may be part of a longer message. */
 const NODE_ERROR =
@@ -23,6 +24,10 @@ const REASONS: Readonly<Record<string, string>> = {
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
 const NO_WORKING_DIRECTORY = 'the working directory has been removed: change to another one';
 
+/** Other messages, and the users' text in them, may have the same form. */
+const isOfNode = (code: string, text: string): boolean =>
+  [...getSystemErrorMap().values()].some(([name, words]) => name === code && words === text);
+
 /**
  * Rewrites the errors in a message that come from a wrong path. Others keep their code, such as `EIO` and `ENOSPC`,
  * by which operators search logs; `includesAll` rewrites those too.
@@ -33,6 +38,7 @@ export function wordSystemErrors(message: string, includesAll = false): string {
   return message.replace(
     NODE_ERROR,
     (whole, code: string, text: string, call: string, path?: string, target?: string) => {
+      if (!isOfNode(code, text)) return whole;
       const lacksLinks = call === 'link' && NO_LINKS.includes(code);
       const known = lacksLinks ? 'the file system does not allow hard links' : REASONS[code];
       if (known === undefined && !includesAll) return whole;

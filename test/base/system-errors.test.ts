@@ -22,6 +22,11 @@ test('a fault of the disk keeps its code in logs', () => {
   assert.equal(wordSystemErrors(message, true), 'write: no space left on device');
 });
 
+test('a text that only has the form of such an error stays as it is', () => {
+  for (const message of ['EOF: conditions, success requests', 'key EROFS: one, two'])
+    assert.equal(wordSystemErrors(message, true), message);
+});
+
 test('the errors of this Node.js have the form that is rewritten', () => {
   assert.throws(
     () => readFileSync(`${import.meta.filename}/a`),
