@@ -5,6 +5,10 @@ const EARLY_MS = 1;
 /** The maximum delay of a timer. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
+/** The longest period up to this one that costs no wake-ups beside Raft's usual tick. */
+export const onSharedGrid = (periodMs: number): number =>
+  periodMs < GRID_MS ? periodMs : periodMs - (periodMs % GRID_MS);
+
 /** The timer functions of the process or of a test. */
 export interface TimerFunctions {
   nowMs(): number;

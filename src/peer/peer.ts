@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { onSharedGrid } from '../base/shared-intervals.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
 import type { OutgoingSnapshot } from './options.js';
@@ -78,6 +79,12 @@ export class Peer {
   start(): void {
     for (const reader of this.#readers) reader.start();
     this.#prober.start();
+    this.#scope.setInterval(
+      () => {
+        for (const writer of Object.values(this.#writers)) writer.keepAlive();
+      },
+      onSharedGrid(this.#context.settings.ioTimeoutMs / 3),
+    );
   }
 
   /** Sets the member's URLs. */

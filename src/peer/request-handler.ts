@@ -36,7 +36,6 @@ export class RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     const path = (request.url ?? '').replace(/[?#].*$/, '');
     if (path !== '/raft' && !path.startsWith('/raft/')) return false;
-    // Connections of a working member are never idle, because its streams send keep-alives.
     request.socket.setTimeout(this.#context.settings.ioTimeoutMs);
     if (path === '/raft/probing') answerProbe(request, response, this.#context.clock.unixMs());
     else if (path === '/raft')
@@ -181,7 +180,8 @@ export class RequestHandler {
       deny(412, 'to field mismatch');
       return;
     }
-    // The end of the connection marks the end of the stream.
+    // The stream has no chunks, and ends with the connection. So its messages can be written to the socket itself.
+    response.removeHeader('Transfer-Encoding');
     response.writeHead(200, { Connection: 'close' });
     response.flushHeaders();
     peer.attach(kind, response);

@@ -1,4 +1,5 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
@@ -14,6 +15,9 @@ import { tellsRemoval } from './post.js';
 import { type RequestScope, readBody } from './request-scope.js';
 import { type StreamDecoder, StreamKind } from './stream-codec.js';
 import { STREAM_NAMES } from './stream-writer.js';
+
+/** A stream is checked so often within its time limit. The socket's own timer would be restarted by each message. */
+const SILENCE_CHECKS = 5;
 
 export interface StreamReaderDependencies {
   readonly context: PeerContext;
@@ -98,7 +102,7 @@ export class StreamReader {
 
   /** Reads the stream until it ends. If the end was unexpected, calls `fail` with the reason. */
   #read(request: ClientRequest, response: IncomingMessage, fail: (error: unknown) => void): void {
-    const { settings } = this.#context;
+    const { settings, clock } = this.#context;
     const decoder: StreamDecoder =
       this.#kind === StreamKind.append
         ? new AppendStreamDecoder({
@@ -113,8 +117,14 @@ export class StreamReader {
       this.#fields(),
     );
     let isBroken = false;
-    response.on('data', (chunk: Buffer) => {
+    let silentChecks = 0;
+    const stopChecks = clock.setInterval(() => {
+      if (++silentChecks > SILENCE_CHECKS) request.destroy(new PeerRequestError('i/o timeout'));
+    }, settings.ioTimeoutMs / SILENCE_CHECKS);
+    request.setTimeout(0);
+    readStream(response, clock, (chunk) => {
       if (this.#scope.isClosed || isBroken) return;
+      silentChecks = 0;
       const messages: Message[] = [];
       this.#status.heard();
       this.#status.counters.receivedBytes += chunk.length;
@@ -129,7 +139,8 @@ export class StreamReader {
       for (const message of messages) this.#take(message);
     });
     response.on('error', fail);
-    response.on('end', () => {
+    request.prependOnceListener('close', () => {
+      stopChecks();
       if (!decoder.isBetweenFrames) fail(new FrameTruncatedError());
     });
   }
@@ -234,6 +245,18 @@ export class StreamReader {
       'remote-peer-id': formatNodeId(this.#peerId),
     };
   }
+}
+
+/**
+ * Passes the body to `take`. One that ends with its connection, as a kvorum sends it, is read from the socket itself.
+ * One in chunks, as from etcd or a proxy, stays with Node's parser. That also reports the end of both.
+ */
+function readStream(response: IncomingMessage, clock: Clock, take: (chunk: Buffer) => void): void {
+  const { headers, socket } = response;
+  response.on('data', take);
+  if (headers['transfer-encoding'] !== undefined || headers['content-length'] !== undefined) return;
+  // By then the response has passed on what arrived together with the headers.
+  clock.setImmediate(() => socket.removeAllListeners('data').on('data', take));
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamEncoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
@@ -16,6 +17,9 @@ export const STREAM_NAMES = {
   [StreamKind.append]: 'stream MsgApp v2',
 } as const;
 
+/** Past Node's HTTP layer. Only a response that waits behind another one has no socket yet. */
+const outputOf = (response: ServerResponse): Writable => response.socket ?? response;
+
 /**
  * Sends messages to one member over the stream that the member has opened. Messages that are passed in one
  * step are sent with one write. If the socket is full, messages wait in a limited queue; sending never
@@ -30,7 +34,8 @@ export class StreamWriter {
   #response: ServerResponse | undefined;
   #encoder: StreamEncoder = new MessageStreamEncoder();
   #isFlushScheduled = false;
-  #cancelHeartbeats: (() => void) | undefined;
+  /** At the last keep-alive. */
+  #wasFull = false;
   #isStopped = false;
 
   constructor(kind: StreamKind, peerId: NodeId, status: PeerStatus, context: PeerContext) {
@@ -45,7 +50,7 @@ export class StreamWriter {
     return this.#response !== undefined;
   }
 
-  /** Uses `response`, whose headers are sent, instead of an older stream. */
+  /** Uses `response`, whose headers are sent and announce no chunks, instead of an older stream. */
   attach(response: ServerResponse): void {
     if (this.#isStopped) {
       response.destroy();
@@ -56,16 +61,13 @@ export class StreamWriter {
       this.#detach()?.destroy();
     }
     this.#response = response;
+    this.#wasFull = false;
     this.#encoder =
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
-    response.on('drain', () => this.#flush());
+    response.setTimeout(0);
+    outputOf(response).on('drain', () => this.#flush());
     response.on('error', (error) => this.#lost(response, error.message));
     response.on('close', () => this.#lost(response, 'connection closed'));
-    // Sent three times within the reader's timeout, even while other messages are sent.
-    this.#cancelHeartbeats = this.#context.clock.setInterval(
-      () => this.#heartbeat(),
-      this.#context.settings.ioTimeoutMs / 3,
-    );
     this.#status.activate();
     this.#log('info', 'established TCP streaming connection with remote peer');
   }
@@ -89,8 +91,8 @@ export class StreamWriter {
     this.#isStopped = true;
     const response = this.#detach();
     if (response === undefined) return;
-    if (response.writableNeedDrain) response.destroy();
-    else response.end();
+    if (outputOf(response).writableNeedDrain) response.destroy();
+    else response.setTimeout(this.#context.settings.ioTimeoutMs).end();
     this.#log('info', 'stopped TCP streaming connection with remote peer');
   }
 
@@ -98,8 +100,9 @@ export class StreamWriter {
     const response = this.#response;
     const queue = this.#queue;
     if (response === undefined) return;
+    const output = outputOf(response);
     let count = 0;
-    while (count < queue.length && !response.writableNeedDrain && !response.destroyed) {
+    while (count < queue.length && !output.writableNeedDrain && output.writable) {
       const frames: Buffer[] = [];
       let sizeBytes = 0;
       while (count < queue.length && sizeBytes < WRITE_BYTES) {
@@ -107,18 +110,26 @@ export class StreamWriter {
         frames.push(frame);
         sizeBytes += frame.length;
       }
-      response.write(frames.length === 1 ? frames[0] : Buffer.concat(frames, sizeBytes));
+      output.write(frames.length === 1 ? frames[0] : Buffer.concat(frames, sizeBytes));
       this.#status.counters.sentBytes += sizeBytes;
     }
     queue.splice(0, count);
   }
 
-  #heartbeat(): void {
+  /** Call it three times within the reader's timeout, even while other messages are sent. */
+  keepAlive(): void {
     const response = this.#response;
-    // A full stream needs no keep-alive. It is closed if no data is transferred for too long.
-    if (response === undefined || response.writableNeedDrain || response.destroyed) return;
+    if (response === undefined) return;
+    const output = outputOf(response);
+    // A full stream needs no keep-alive, but a time limit. The socket's own sees the progress within a large write.
+    // Each write would restart it, so it is set only while the stream is full.
+    if (output.writableNeedDrain !== this.#wasFull) {
+      this.#wasFull = output.writableNeedDrain;
+      response.setTimeout(this.#wasFull ? this.#context.settings.ioTimeoutMs : 0);
+    }
+    if (this.#wasFull || !output.writable) return;
     const frame = this.#encoder.encode(LINK_HEARTBEAT);
-    response.write(frame);
+    output.write(frame);
     this.#status.counters.sentBytes += frame.length;
   }
 
@@ -136,7 +147,6 @@ export class StreamWriter {
     const response = this.#response;
     this.#response = undefined;
     this.#queue = [];
-    this.#cancelHeartbeats?.();
     if (response !== undefined) this.#context.reports.unreachable(this.#peerId);
     return response;
   }

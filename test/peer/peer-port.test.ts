@@ -106,7 +106,9 @@ describe('streams', { timeout: 30_000 }, () => {
     assert.equal(answer.status, 200);
     assert.equal(answer.headers['x-server-version'], '3.7.1');
     assert.equal(answer.headers['x-etcd-cluster-id'], CLUSTER_ID.toString(16));
-    assert.equal(answer.headers['transfer-encoding'], 'chunked');
+    assert.equal(answer.headers.connection, 'close');
+    assert.equal(answer.headers['transfer-encoding'], undefined);
+    assert.equal(answer.headers['content-length'], undefined);
   });
 
   const id = PEER.toString(16);
