@@ -57,6 +57,9 @@ export class RaftCore {
   /** Only in a configuration of two voters that has a witness. */
   witness: WitnessState | undefined;
 
+  /** Follower only: the index last acknowledged in this term and since the last heartbeat; 0 if none. */
+  acknowledgedIndex = 0;
+
   /** Leader only: ticks since the last heartbeat. */
   heartbeatElapsed = 0;
   /** Ticks until the next election, chosen at random after each change of role or term. */

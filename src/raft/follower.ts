@@ -147,8 +147,13 @@ function handleAppend(core: RaftCore, message: Message): void {
     core.send({ type: MessageType.appendResponse, to: from, index: log.committed });
     return;
   }
+  const committedBefore = log.committed;
   const matched = log.maybeAppend({ term: logTerm, index }, entries, commit);
   if (matched !== undefined) {
+    const isCommitOnly = entries.length === 0 && log.committed > committedBefore;
+    // The answer would repeat one that is already on its way.
+    if (isCommitOnly && matched === core.acknowledgedIndex && core.options.fewerMessages) return;
+    core.acknowledgedIndex = matched;
     core.send({ type: MessageType.appendResponse, to: from, index: matched });
     return;
   }
@@ -167,6 +172,8 @@ function handleAppend(core: RaftCore, message: Message): void {
 
 function handleHeartbeat(core: RaftCore, { from, commit, context }: Message): void {
   core.log.commitTo(commit);
+  // A leader that misses an acknowledgement asks again after this response, with an empty append.
+  core.acknowledgedIndex = 0;
   core.send({ type: MessageType.heartbeatResponse, to: from, context });
 }
 

@@ -59,6 +59,11 @@ export interface RaftOptions {
   readonly disableConfChangeValidation?: boolean | undefined;
   /** The leader steps down when it is removed or becomes a learner. Default: false. */
   readonly stepDownOnRemoval?: boolean | undefined;
+  /**
+   * Leave out messages that carry nothing new, see "Fewer messages" in docs/internals-requests.md. Members
+   * with and without it work together. Default: false.
+   */
+  readonly fewerMessages?: boolean | undefined;
 }
 
 /** The dependencies of a core. */
@@ -97,6 +102,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     readOnlyOption: options.readOnlyOption ?? ReadOnlyOption.safe,
     disableConfChangeValidation: options.disableConfChangeValidation ?? false,
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
+    fewerMessages: options.fewerMessages ?? false,
   };
   validate(resolved);
   return resolved;

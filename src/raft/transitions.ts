@@ -25,6 +25,7 @@ function reset(core: RaftCore, term: number): void {
   core.leader = NO_NODE;
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
+  core.acknowledgedIndex = 0;
   core.resetRandomizedElectionTicks();
   core.leadTransferee = NO_NODE;
   core.leaseBroken = false;

@@ -45,6 +45,7 @@ export function createRaftNode(
       asyncStorageWrites: true,
       checkQuorum: true,
       preVote: options.preVote,
+      fewerMessages: true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
       maxInflightBytes: MAX_INFLIGHT_BYTES,
