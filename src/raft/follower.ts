@@ -48,8 +48,10 @@ export function stepFollower(core: RaftCore, message: Message): void {
       handleFromLeader(core, message);
       break;
     case MessageType.transferLeader:
-    case MessageType.readIndex:
       forwardToLeader(core, message);
+      break;
+    case MessageType.readIndex:
+      forwardToLeader(core, message, readStamp(core, message));
       break;
     case MessageType.forgetLeader:
       forgetLeader(core);
@@ -68,13 +70,22 @@ function forwardProposal(core: RaftCore, message: Message): void {
   forwardToLeader(core, message);
 }
 
-function forwardToLeader(core: RaftCore, message: Message): void {
+/**
+ * A member stamps its own read request with its term, which can save the leader a round of heartbeats. It
+ * cannot speak for the term of another member. The stamp travels in `logTerm`, because an etcd panics when it
+ * has to forward a read request that has a `term`.
+ */
+function readStamp(core: RaftCore, request: Message): number {
+  return core.options.fewerMessages && request.from === NO_NODE ? core.term : 0;
+}
+
+function forwardToLeader(core: RaftCore, message: Message, logTerm = 0): void {
   if (core.leader === NO_NODE) {
     core.logger.info('no leader; message dropped', { term: core.term, type: message.type });
     return;
   }
   const from = message.from === NO_NODE ? core.id : message.from;
-  core.send({ ...message, to: core.leader, from });
+  core.send({ ...message, to: core.leader, from, logTerm });
 }
 
 /** Lets this member vote at once without changing its term. Used when the leader is known to be dead. */

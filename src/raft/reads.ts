@@ -1,6 +1,7 @@
 import type { RaftCore } from './core.js';
 import { ReadOnlyOption } from './options.js';
 import { broadcastHeartbeat } from './replication.js';
+import { ProgressState } from './tracker/progress.js';
 import { EMPTY_BYTES, formatNodeId, type Message, MessageType, NO_NODE } from './types.js';
 import { readVoters } from './witness/quorum.js';
 
@@ -45,7 +46,7 @@ function startRead(core: RaftCore, request: Message): void {
   const index = core.log.committed;
   const leased = core.options.readOnlyOption === ReadOnlyOption.leaseBased && !core.leaseBroken;
   // The only voter needs no confirmation, because no other member can be elected.
-  if (leased || core.tracker.isOnlyVoter(core.id)) {
+  if (leased || core.tracker.isOnlyVoter(core.id) || confirmsItself(core, request)) {
     answer(core, request, index);
     return;
   }
@@ -57,6 +58,17 @@ function startRead(core: RaftCore, request: Message): void {
   core.readOnly.acknowledgeUpTo(core.id);
   broadcastHeartbeat(core);
   releaseConfirmedReads(core);
+}
+
+/**
+ * A request that is stamped with this term shows what a heartbeat response would show: its sender was still
+ * in this term after the read began. It says nothing about other reads, which may have begun later.
+ */
+function confirmsItself(core: RaftCore, { from, logTerm }: Message): boolean {
+  if (logTerm !== core.term || !core.options.fewerMessages) return false;
+  // Any other follower may need the heartbeat to get the entries for which its read will wait.
+  const isReplicating = core.tracker.get(from)?.state === ProgressState.replicate;
+  return isReplicating && core.tracker.isQuorumOfTwo(core.id, from);
 }
 
 function answer(core: RaftCore, request: Message, index: number): void {

@@ -32,6 +32,13 @@ export function majorityCommittedIndex(voters: IdSet, ackedIndex: AckedIndex): n
   return majorityIndex(voters.map((id) => ackedIndex(id) ?? 0));
 }
 
+/** Whether those of the two nodes that are voters make a majority. */
+export function isMajorityOfTwo(voters: IdSet, first: NodeId, second: NodeId): boolean {
+  let count = 0;
+  for (const id of voters) if (id === first || id === second) count++;
+  return 2 * count > voters.length;
+}
+
 /** The result of the votes (true = yes). Without voters the vote is won: see {@link majorityIndex}. */
 export function majorityVoteResult(voters: IdSet, votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return VoteResult.won;

@@ -1,5 +1,5 @@
 import { type JointVoters, jointVoteResult } from '../quorum/joint.js';
-import { majorityIndex, type VoteResult } from '../quorum/majority.js';
+import { isMajorityOfTwo, majorityIndex, type VoteResult } from '../quorum/majority.js';
 import type { NodeId } from '../types.js';
 import { type Configuration, EMPTY_CONFIGURATION } from './configuration.js';
 import type { InflightLimits } from './inflights.js';
@@ -90,6 +90,13 @@ export class ProgressTracker {
   isOnlyVoter(id: NodeId): boolean {
     const { incoming, outgoing } = this.voters;
     return incoming.length === 1 && outgoing.length === 0 && incoming[0] === id;
+  }
+
+  /** Whether these two are a majority in both halves of the configuration. */
+  isQuorumOfTwo(first: NodeId, second: NodeId): boolean {
+    const { incoming, outgoing } = this.voters;
+    if (!isMajorityOfTwo(incoming, first, second)) return false;
+    return outgoing.length === 0 || isMajorityOfTwo(outgoing, first, second);
   }
 
   resetVotes(): void {
