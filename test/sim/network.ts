@@ -271,7 +271,7 @@ class SimTransport implements RaftTransport {
       if (target === undefined || isLost) this.#lost(message.to);
       else if (target.transport !== undefined) {
         const { transport } = target;
-        target.life.meet(() => transport.receive(bytes, message.from, this));
+        target.life.meet(() => transport.receive(bytes, this));
       }
     });
   }
@@ -282,9 +282,11 @@ class SimTransport implements RaftTransport {
     });
   }
 
-  receive(bytes: Buffer, from: NodeId, sender: SimTransport): void {
+  receive(bytes: Buffer, sender: SimTransport): void {
     if (this.#isStopped || sender.#options.clusterId !== this.#options.clusterId) return;
-    if (this.#handlers.isRemoved(from)) {
+    // A forwarded request names the member that it began at, not the one whose connection this is.
+    const { memberId, peerUrls } = sender.#options;
+    if (this.#handlers.isRemoved(memberId)) {
       const label = this.#handlers.label?.();
       sender.#life.later(0, () => {
         sender.#handlers.introduced?.(this.#options.memberId, label, []);
@@ -294,8 +296,6 @@ class SimTransport implements RaftTransport {
     }
     const message = decodeMessage(bytes);
     if (message.to !== this.#options.memberId) return;
-    // A forwarded request names the member that it began at, not the one whose connection this is.
-    const { memberId, peerUrls } = sender.#options;
     if (sender.#peers.get(message.to)?.isMember) this.#callers.set(memberId, sender.#host);
     if (!this.#peers.has(memberId)) this.addRemote(memberId, peerUrls);
     this.#hearHeaders(sender);
