@@ -60,7 +60,7 @@ export interface RaftOptions {
   /** The leader steps down when it is removed or becomes a learner. Default: false. */
   readonly stepDownOnRemoval?: boolean | undefined;
   /**
-   * Leave out messages that carry nothing new, see "Fewer messages" in docs/internals-requests.md. Members
+   * Leave out messages that carry nothing new, see "Fewer messages" in docs/architecture.md. Members
    * with and without it work together. Default: false.
    */
   readonly fewerMessages?: boolean | undefined;

@@ -45,7 +45,7 @@ export function createRaftNode(
       asyncStorageWrites: true,
       checkQuorum: true,
       preVote: options.preVote,
-      fewerMessages: true,
+      fewerMessages: options.fewerMessages ?? true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
       maxInflightBytes: MAX_INFLIGHT_BYTES,
