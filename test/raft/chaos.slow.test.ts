@@ -29,6 +29,12 @@ const raft = fc.record({
   maxUncommittedSizeBytes: fc.constantFrom(100, 1_000_000),
 });
 
+/** Most members have the option. The others talk as an etcd does. */
+const fewerMessages = fc.array(fc.constantFrom(true, true, true, false), {
+  minLength: 7,
+  maxLength: 7,
+});
+
 const tape = (length: number) =>
   fc.array(fc.nat(0xffff_ffff), { minLength: length / 2, maxLength: length, size: 'max' });
 
@@ -53,6 +59,7 @@ check(
     members: fc.integer({ min: 3, max: 7 }),
     spares: fc.constant(0),
     raft,
+    fewerMessages,
     crashes: fc.constant(0),
     partitions: fc.constantFrom(0, 5, 20),
     changes: fc.constant(0),
@@ -66,6 +73,7 @@ check(
     members: fc.integer({ min: 1, max: 5 }),
     spares: fc.constant(0),
     raft,
+    fewerMessages,
     crashes: fc.constantFrom(5, 20, 60),
     partitions: fc.constantFrom(0, 5, 20),
     changes: fc.constant(0),
@@ -79,6 +87,7 @@ check(
     members: fc.integer({ min: 1, max: 4 }),
     spares: fc.integer({ min: 0, max: 3 }),
     raft,
+    fewerMessages,
     crashes: fc.constantFrom(0, 10),
     partitions: fc.constantFrom(0, 5),
     changes: fc.constantFrom(20, 60),

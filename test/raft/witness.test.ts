@@ -40,7 +40,7 @@ class Voter {
   restart(): RawNode {
     const options = { electionTicks: ELECTION_TICKS, heartbeatTicks: 1, appliedIndex: EPOCH };
     this.node = new RawNode(
-      { ...options, id: this.id, checkQuorum: true, preVote: true },
+      { ...options, id: this.id, checkQuorum: true, preVote: true, fewerMessages: true },
       { storage: this.storage, random: seededRandom(Number(this.id)), logger: silentLogger },
     );
     this.node.useWitness(EPOCH);
@@ -133,6 +133,32 @@ class Pair {
 const LONG = 10 * ELECTION_TICKS;
 
 describe('two voters with a witness', () => {
+  it("answer the follower's read without a heartbeat, but not the leader's", () => {
+    const pair = new Pair();
+    pair.loses = ({ type }) => type === MessageType.heartbeat;
+    assert.ok(pair.answersRead(pair.second));
+    assert.ok(!pair.answersRead(pair.first));
+  });
+
+  it("do not take the follower's late read request for a sign that it still follows", () => {
+    const pair = new Pair();
+    pair.second.node.readIndex(Buffer.from('late'));
+    const late = pair.second.work();
+    // The leader stands still, and the follower goes on alone.
+    for (let tick = 0; tick < LONG && !pair.second.node.leadsAlone; tick++) {
+      pair.second.node.tick();
+      pair.second.work();
+      const next = pair.second.node.witnessRead(pair.record);
+      if (next !== undefined) pair.second.node.witnessWritten(next);
+    }
+    pair.cut();
+    assert.ok(pair.commits(pair.second) && pair.first.node.isLeader);
+    assert.ok(!pair.answersRead(pair.first));
+    for (const message of late) pair.first.node.step(message);
+    pair.settle();
+    assert.deepEqual(pair.first.reads, []);
+  });
+
   it('do not ask it while both are well, also if the leader changes', () => {
     const pair = new Pair();
     pair.first.node.transferLeader(2n);

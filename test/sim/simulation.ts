@@ -43,6 +43,8 @@ const RESTART_MS = 1000;
 const MOST_HAPPENINGS = 30_000;
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
+/** The other members send every message, as an etcd or an earlier release does. */
+const FEWER_MESSAGES_PERCENT = 80;
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -137,7 +139,11 @@ export class Simulation {
       const numbered = firstMembers.length > 0 &&
         names.includes(name) && { firstMembers, autoReplace: true };
       const closes = this.has('root password') && { initialRootPasswordFile: PASSWORD_FILE };
-      const options = { ...server, ...cluster, ...numbered, ...closes, leaderPriority };
+      // With dice of its own, so that all else stays as it was.
+      const fewerMessages =
+        server.fewerMessages ?? new Dice(`${seed} ${name}`).chance(FEWER_MESSAGES_PERCENT);
+      const own = { leaderPriority, fewerMessages };
+      const options = { ...server, ...cluster, ...numbered, ...closes, ...own };
       const machine = new SimMachine(
         { name, clockRate, server: options },
         isSpare ? world : { ...world, ...places },

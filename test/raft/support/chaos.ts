@@ -20,6 +20,8 @@ export interface ChaosPlan {
   readonly members: number;
   readonly spares: number;
   readonly raft: Partial<RaftOptions>;
+  /** For each member. */
+  readonly fewerMessages: readonly boolean[];
   /** How often things go wrong, in per mille of the steps each. */
   readonly crashes: number;
   readonly partitions: number;
@@ -42,7 +44,8 @@ export class Chaos {
   constructor(plan: ChaosPlan) {
     this.#plan = plan;
     const members = plan.members + plan.spares;
-    this.cluster = new Cluster({ members, voters: plan.members, raft: plan.raft });
+    const { raft, fewerMessages } = plan;
+    this.cluster = new Cluster({ members, voters: plan.members, raft, fewerMessages });
   }
 
   run(): void {

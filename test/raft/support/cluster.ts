@@ -26,6 +26,8 @@ export interface ClusterOptions {
   /** The next so many are learners at first. */
   readonly learners?: number;
   readonly raft?: Partial<RaftOptions>;
+  /** Whether members 1, 2, … have the option `fewerMessages`; by default as in `raft`. */
+  readonly fewerMessages?: readonly boolean[];
   readonly seed?: number;
   /** The terms of the entries after {@link FIRST_INDEX} in the logs of members 1, 2, … */
   readonly logs?: readonly (readonly number[])[];
@@ -91,7 +93,8 @@ export class Cluster {
       metadata: { ...initial.metadata, index: 0, term: 0 },
     };
     this.members = ids.map((id, position) => {
-      const raft = { electionTicks: 10, heartbeatTicks: 1, ...options.raft, id };
+      const fewerMessages = options.fewerMessages?.[position] ?? options.raft?.fewerMessages;
+      const raft = { electionTicks: 10, heartbeatTicks: 1, ...options.raft, id, fewerMessages };
       const start = position < voters + learners ? initial : empty;
       return new Member(raft, storageOf(start, options.logs?.[position] ?? [], options.term), {
         random: this.#random,

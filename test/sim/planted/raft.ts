@@ -1,5 +1,7 @@
 /** Bugs of what members agree on, and with whom. */
 import { ClusterQueries } from '../../../src/peer/index.js';
+import { RaftCore } from '../../../src/raft/core.js';
+import { type Message, MessageType, RawNode } from '../../../src/raft/index.js';
 import { ProgressTracker } from '../../../src/raft/tracker/tracker.js';
 import {
   LinearizableReads,
@@ -7,11 +9,14 @@ import {
 } from '../../../src/server/replication/linearizable-reads.js';
 import { Wal } from '../../../src/storage/wal/index.js';
 import { Operator } from '../operator.js';
-import { CUTS, ELECTIONS } from '../themes.js';
-import { all, instead, type PlantedBug } from './plant.js';
+import { CUT_OFF, CUTS, ELECTIONS } from '../themes.js';
+import { all, instead, type Plant, type PlantedBug } from './plant.js';
 
 const { append } = Wal.prototype;
 const { members } = ClusterQueries.prototype;
+const { step, readIndex } = RawNode.prototype;
+const { isOnlyVoter } = ProgressTracker.prototype;
+const { send } = RaftCore.prototype;
 const { wait } = LinearizableReads.prototype;
 
 /** Reads that come while a question is out are answered with it, though writes were acknowledged since. */
@@ -32,6 +37,58 @@ const readsJoinOldQuestions = (): (() => void) => {
       });
     },
   })();
+};
+
+/** Reports each message before Raft handles it, and `undefined` afterwards. */
+const duringStep = (report: (message: Message | undefined, node: RawNode) => void): Plant =>
+  instead(RawNode.prototype, 'step', {
+    value(this: RawNode, message: Message) {
+      report(message, this);
+      try {
+        step.call(this, message);
+      } finally {
+        report(undefined, this);
+      }
+    },
+  });
+
+/** A follower accepts every append without entries in silence, although a probing leader may wait. */
+const emptyAppendsGetNoAnswer = (): (() => void) => {
+  let isEmptyAppend = false;
+  return all(
+    duringStep((message) => {
+      isEmptyAppend = message?.type === MessageType.append && message.entries.length === 0;
+    }),
+    instead(RaftCore.prototype, 'send', {
+      value(this: RaftCore, fields: Parameters<typeof send>[0]) {
+        const isLeftOut = isEmptyAppend && fields.index !== undefined && fields.reject !== true;
+        if (!isLeftOut) send.call(this, fields);
+      },
+    }),
+  )();
+};
+
+/** The leader takes a stamp for its own later reads too, although the follower may have moved on since. */
+const stampsConfirmOtherReads = (): (() => void) => {
+  const stamps = new WeakMap<RawNode, number>();
+  let isConfirmed = false;
+  return all(
+    duringStep((message, node) => {
+      if (message?.type === MessageType.readIndex) stamps.set(node, message.logTerm);
+    }),
+    instead(RawNode.prototype, 'readIndex', {
+      value(this: RawNode, context: Uint8Array) {
+        isConfirmed = stamps.get(this) === this.term;
+        readIndex.call(this, context);
+        isConfirmed = false;
+      },
+    }),
+    instead(ProgressTracker.prototype, 'isOnlyVoter', {
+      value(this: ProgressTracker, id: bigint) {
+        return isConfirmed || isOnlyVoter.call(this, id);
+      },
+    }),
+  )();
 };
 
 export const RAFT_BUGS: Readonly<Record<string, PlantedBug>> = {
@@ -60,6 +117,24 @@ export const RAFT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'reads are answered with what was asked before them': {
     plant: readsJoinOldQuestions,
     bias: { ...CUTS, faults: { 'the network is slow': 1 }, writers: 8, longestPauseMs: 20 },
+  },
+  'a follower leaves out an answer for which its leader waits': {
+    plant: emptyAppendsGetNoAnswer,
+    bias: {
+      ...CUT_OFF,
+      server: { ...CUT_OFF.server, logMemoryBytes: 1, snapshotCount: 1000 },
+    },
+  },
+  "a follower's read request confirms the leader's later reads too": {
+    plant: stampsConfirmOtherReads,
+    bias: {
+      ...CUTS,
+      faults: { 'the process stands still': 1 },
+      writers: 12,
+      longestPauseMs: 600,
+      leaderPercent: 100,
+      server: { ...CUTS.server, fewerMessages: true },
+    },
   },
   'learners count for the quorum': {
     plant: instead(ProgressTracker.prototype, 'committedIndex', {
