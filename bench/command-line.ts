@@ -10,6 +10,8 @@ export interface BenchOptions {
   kvorumFlags: readonly string[];
   /** Executables of Node.js that are compared; none: only the one that runs the bench. */
   nodes: readonly string[];
+  /** The `bin/etcd` of other builds of kvorum that are compared with this one. */
+  builds: readonly string[];
   /** Leave etcd out. */
   alone: boolean;
   /** Only list the rows. */
@@ -38,6 +40,7 @@ A row is chosen by its name, several by the beginning of theirs; without any, al
   --seconds <n>       measured seconds of a timed row (4; quick: 1)
   --kvorum-flag=<f>   a flag for kvorum alone, e.g. --kvorum-flag=--experimental-grpc-transport=grpc-js
   --node <path>       kvorum on this Node.js; several times for a table with a column for each
+  --build <path>      the bin/etcd of another build of kvorum, in a column beside this one's; also several times
   --alone             kvorum without etcd
   --quick             small sizes, short times: shows that everything runs
   --cpu-prof          profile kvorum on the named row instead, and print self time by function
@@ -61,6 +64,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
       seconds: { type: 'string' },
       'kvorum-flag': { type: 'string', multiple: true, default: [] },
       node: { type: 'string', multiple: true, default: [] },
+      build: { type: 'string', multiple: true, default: [] },
       alone: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       'cpu-prof': { type: 'boolean', default: false },
@@ -77,6 +81,9 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
   const rows = positionals.length === 0 || render ? ROWS : chooseRows(positionals);
   if (render && positionals.length === 0) throw new Error('--render needs files of results');
   if (quick && values.readme) throw new Error('quick runs do not go into the README');
+  if (values.build.length > 0 && (values.readme || values.output !== undefined)) {
+    throw new Error('--build only prints its table: leave out --readme and --output');
+  }
   if (values['cpu-prof'] && positionals.length === 0) throw new Error('--cpu-prof needs a row');
   return {
     rows,
@@ -84,6 +91,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
     settings: { quick, durationMs: seconds * 1000, warmupMs: quick ? 300 : 1500 },
     kvorumFlags: values['kvorum-flag'],
     nodes: values.node,
+    builds: values.build,
     alone: values.alone,
     list: values.list,
     help: values.help,

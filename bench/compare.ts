@@ -1,20 +1,68 @@
 import type { BenchOptions } from './command-line.js';
 import type { Contender, ContenderName } from './contenders.js';
-import { type Measures, medians } from './measures.js';
-import { type CurvePoint, type Row, RowBench } from './rows/row.js';
+import { type MeasureName, type Measures, medians } from './measures.js';
+import { type CurvePoint, type Row, RowBench, type RowSettings } from './rows/row.js';
+import { TurnOrder } from './turn-order.js';
 
 /** What came of a row: every round of both servers, or why it failed. */
 export interface RowResult {
   name: string;
   title: string;
   curve?: CurvePoint;
+  summary?: readonly MeasureName[];
   rounds: Record<ContenderName, Measures[]>;
   medians: Record<ContenderName, Measures>;
   /** The first failure of each server, after which it was not tried again. */
   failures: Partial<Record<ContenderName, string>>;
 }
 
-/** Runs one row, the servers taking turns. Never rejects: failures are part of the result. */
+/** The rounds of one server, up to its first failure. */
+export interface Outcome {
+  readonly contender: Contender;
+  readonly rounds: Measures[];
+  failure?: string;
+}
+
+/** Runs all rounds of a row, the servers taking turns. Never rejects: failures are part of the outcomes. */
+export async function runRounds(
+  row: Row,
+  contenders: readonly Contender[],
+  options: BenchOptions,
+  progress: (text: string) => void,
+): Promise<Outcome[]> {
+  const outcomes = contenders.map((contender): Outcome => ({ contender, rounds: [] }));
+  const fewest = options.settings.quick ? 1 : (row.minRounds ?? 1);
+  const count = Math.max(fewest, Math.min(options.rounds, row.maxRounds ?? options.rounds));
+  for (let round = 1; round <= count; round++) {
+    const run = async (outcome: Outcome, settings: RowSettings): Promise<void> => {
+      const { contender } = outcome;
+      progress(`${row.name}: round ${round} of ${count}, ${contender.title}`);
+      try {
+        outcome.rounds.push(await runOnce(row, contender, { ...options, settings }));
+      } catch (error) {
+        outcome.failure = error instanceof Error ? error.message : String(error);
+      }
+      settings.seat?.leave();
+    };
+    // The second one of a round has a disk that still works for the first: each is the second half of the time.
+    const due = (round % 2 === 1 ? outcomes : outcomes.toReversed()).filter(
+      ({ contender, failure }) =>
+        failure === undefined && (row.only === undefined || row.only === contender.name),
+    );
+    if (row.takesTurns === true) {
+      const order = new TurnOrder();
+      const seated = due.map((outcome) => ({ outcome, seat: order.join() }));
+      await Promise.all(
+        seated.map(({ outcome, seat }) => run(outcome, { ...options.settings, seat })),
+      );
+    } else {
+      for (const outcome of due) await run(outcome, options.settings);
+    }
+  }
+  return outcomes;
+}
+
+/** Runs one row on etcd and kvorum. Never rejects: failures are part of the result. */
 export async function compareRow(
   row: Row,
   contenders: readonly Contender[],
@@ -23,24 +71,16 @@ export async function compareRow(
 ): Promise<RowResult> {
   const rounds: RowResult['rounds'] = { etcd: [], kvorum: [] };
   const failures: RowResult['failures'] = {};
-  const count = Math.min(options.rounds, row.maxRounds ?? options.rounds);
-  for (let round = 1; round <= count; round++) {
-    // The second one of a round has a disk that still works for the first: each is the second half of the time.
-    for (const contender of round % 2 === 1 ? contenders : contenders.toReversed()) {
-      if (failures[contender.name] !== undefined) continue;
-      if (row.only !== undefined && row.only !== contender.name) continue;
-      progress(`${row.name}: round ${round} of ${count}, ${contender.title}`);
-      try {
-        rounds[contender.name].push(await runOnce(row, contender, options));
-      } catch (error) {
-        failures[contender.name] = error instanceof Error ? error.message : String(error);
-      }
-    }
+  for (const outcome of await runRounds(row, contenders, options, progress)) {
+    const { name } = outcome.contender;
+    rounds[name] = outcome.rounds;
+    if (outcome.failure !== undefined) failures[name] = outcome.failure;
   }
   return {
     name: row.name,
     title: row.title,
     ...(row.curve === undefined ? {} : { curve: row.curve }),
+    ...(row.summary === undefined ? {} : { summary: row.summary }),
     rounds,
     medians: { etcd: medians(rounds.etcd), kvorum: medians(rounds.kvorum) },
     failures,

@@ -4,6 +4,7 @@ import { repositoryRoot } from '../test/support/repository.js';
 import { type Ceiling, measureCeilings } from './ceiling.js';
 import { writeCharts } from './chart/curves.js';
 import { watchChildren } from './children.js';
+import { compareInColumns } from './columns.js';
 import { type BenchOptions, readCommandLine, USAGE } from './command-line.js';
 import { compareRow, type RowResult } from './compare.js';
 import { etcdContender, kvorumContender } from './contenders.js';
@@ -12,7 +13,6 @@ import { profileCore } from './profile/core.js';
 import { profileRows } from './profile/profile-rows.js';
 import { writeIntoReadme } from './readme.js';
 import { type BenchReport, CHART_DIRECTORY, renderReport, renderSummary } from './report.js';
-import { compareRuntimes } from './runtimes.js';
 import { SERVER_FLAGS } from './server.js';
 
 /** Enough to see what a generator reaches, however long the rows take. */
@@ -119,8 +119,13 @@ async function main(argv: readonly string[]): Promise<void> {
   else if (options.render.length > 0) show(options.render.map(readReport), options.readme);
   else if (options.core) await profileCore(options);
   else if (options.cpuProfile) await profileRows(options);
-  else if (options.nodes.length > 0) await compareRuntimes(options);
-  else if (!(await compare(options, argv))) process.exitCode = 1;
+  else {
+    const hasColumns = options.nodes.length + options.builds.length > 0;
+    const isComplete = await (hasColumns
+      ? compareInColumns(options, progress)
+      : compare(options, argv));
+    if (!isComplete) process.exitCode = 1;
+  }
 }
 
 await main(process.argv.slice(2));

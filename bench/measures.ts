@@ -7,6 +7,8 @@ export const MEASURES = {
   meanUs: { title: 'mean latency, µs', better: 'lower' },
   p50Us: { title: 'p50 latency, µs', better: 'lower' },
   p99Us: { title: 'p99 latency, µs', better: 'lower' },
+  quietP99Us: { title: 'p99 without a compaction, µs', better: 'lower' },
+  compactionP99Us: { title: 'p99 of 4 s with a compaction and a list, µs', better: 'lower' },
   maxUs: { title: 'longest latency, µs', better: 'lower' },
   greedyServed: { title: 'answers or events for the greedy clients', better: 'higher' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },

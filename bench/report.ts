@@ -49,7 +49,7 @@ export function renderReport(report: BenchReport): string {
     ...renderHead(report),
     ...renderCeilings(report.ceilings),
     ...(report.titles.etcd === undefined ? [] : renderRatios(report)),
-    ...renderMeasures(report, MEASURE_NAMES),
+    ...renderMeasures(report, () => MEASURE_NAMES),
     ...renderCurves(report, CHART_DIRECTORY),
     ...renderFailures(report),
   ].join('\n');
@@ -61,7 +61,7 @@ export function renderSummary(report: BenchReport): string {
   const curves = renderCurves(report, CHART_DIRECTORY);
   return [
     ...renderHead(report),
-    ...renderMeasures(report, names),
+    ...renderMeasures(report, (row) => row.summary ?? names),
     ...curves,
     ...renderFailures(report),
   ].join('\n');
@@ -125,7 +125,10 @@ function renderRatios(report: BenchReport): string[] {
   ];
 }
 
-function renderMeasures(report: BenchReport, wanted: readonly MeasureName[]): string[] {
+function renderMeasures(
+  report: BenchReport,
+  wanted: (row: RowResult) => readonly MeasureName[],
+): string[] {
   const { titles } = report;
   const rows = ownRows(report);
   if (rows.length === 0) return [];
@@ -135,7 +138,9 @@ function renderMeasures(report: BenchReport, wanted: readonly MeasureName[]): st
   ];
   for (const row of rows) {
     const { etcd, kvorum } = row.medians;
-    const names = wanted.filter((name) => etcd[name] !== undefined || kvorum[name] !== undefined);
+    const names = wanted(row).filter(
+      (name) => etcd[name] !== undefined || kvorum[name] !== undefined,
+    );
     for (const [index, name] of names.entries()) {
       const ratio = MEASURES[name].better === 'none' ? '' : formatRatio(ratioOf(row, name));
       const title = index === 0 ? row.title : '';

@@ -29,6 +29,8 @@ export interface ControlPlaneOptions extends Endpoint {
   fillStreams: number;
   /** The first value of {@link ControlPlane.speed}; default 1. */
   speed?: number;
+  /** Decides when the fill runs; by default at once. */
+  scheduleFill?: (fill: () => Promise<void>) => Promise<void>;
   /** Runs between the fill and the first update. */
   afterFill?: () => Promise<void>;
   /** A write that fails is sent again for so long, as an API server's clients do. By default it fails the load. */
@@ -76,12 +78,15 @@ export class ControlPlane {
   #lease = 0n;
   #finished = 0;
   #events = 0;
-  #isUpdating = false;
+  /** One for each resource, so that its updates go on after a pause instead of repeating themselves. */
+  readonly #randoms: (() => number)[];
+  #updating: AbortController | undefined;
 
   private constructor(options: ControlPlaneOptions) {
     this.#options = options;
     this.speed = options.speed ?? 1;
     this.#connections = new Connections(options);
+    this.#randoms = options.resources.map((_, index) => randomNumbers(index + 1));
     this.#objects = options.resources.map((resource) =>
       Array.from({ length: resource.keys }, (_, index) => ({ resource, index, modRevision: 0 })),
     );
@@ -100,9 +105,7 @@ export class ControlPlane {
         await plane.stopUpdates();
         return result;
       })
-      .finally(() => {
-        plane.#isUpdating = false;
-      });
+      .finally(() => plane.#updating?.abort());
   }
 
   /** The clients take turns. */
@@ -121,10 +124,16 @@ export class ControlPlane {
   }
 
   /** Of the updates that were due in the last `seconds`, from then to their answers, for which it waits. */
-  async latenciesOfLast(seconds: number): Promise<Histogram> {
-    const fromMs = performance.now() - seconds * 1000;
+  latenciesOfLast(seconds: number): Promise<Histogram> {
+    return this.latenciesBetween(performance.now() - seconds * 1000, Number.POSITIVE_INFINITY);
+  }
+
+  /** The same for the updates that were due between two times of `performance.now()`. */
+  async latenciesBetween(fromMs: number, toMs: number): Promise<Histogram> {
     const latencies = new Histogram();
-    for (const { latencyMs } of this.#timings.filter(({ dueMs }) => dueMs >= fromMs)) {
+    for (const { latencyMs } of this.#timings.filter(
+      ({ dueMs }) => dueMs >= fromMs && dueMs < toMs,
+    )) {
       latencies.add((await latencyMs) * 1000);
     }
     return latencies;
@@ -138,9 +147,18 @@ export class ControlPlane {
     );
   }
 
+  /** Goes on after {@link stopUpdates}. */
+  startUpdates(): void {
+    this.#updating?.abort();
+    this.#updating = new AbortController();
+    for (const [index, random] of this.#randoms.entries()) {
+      void this.#keepUpdating(this.#objects[index] ?? [], random, this.#updating.signal);
+    }
+  }
+
   /** Waits for the last answers and events; the watches stay open. */
   async stopUpdates(): Promise<void> {
-    this.#isUpdating = false;
+    this.#updating?.abort();
     const updates = this.#timings.length;
     await waitUntil(
       () => `the end of ${updates} updates: ${this.#finished} answers, ${this.#events} events`,
@@ -152,13 +170,10 @@ export class ControlPlane {
     const { ports, resources } = this.#options;
     for (const port of ports) this.#clients.push(...(await this.#connections.open(1, port)));
     if (resources.some(({ isLeased }) => isLeased)) await this.grantLease();
-    await this.#fill();
+    await (this.#options.scheduleFill?.(() => this.#fill()) ?? this.#fill());
     await this.#options.afterFill?.();
     await this.#watch();
-    this.#isUpdating = true;
-    for (const [index, objects] of this.#objects.entries()) {
-      void this.#keepUpdating(objects, randomNumbers(index + 1));
-    }
+    this.startUpdates();
   }
 
   async #fill(): Promise<void> {
@@ -200,14 +215,18 @@ export class ControlPlane {
     await waitUntil('the watchers', () => created === clients.length * resources.length);
   }
 
-  async #keepUpdating(objects: readonly StoredObject[], random: () => number): Promise<void> {
+  async #keepUpdating(
+    objects: readonly StoredObject[],
+    random: () => number,
+    signal: AbortSignal,
+  ): Promise<void> {
     for (let dueMs = performance.now(); ; ) {
       const object = objects[Math.floor(random() * objects.length)];
       if (object === undefined) return;
       dueMs -= (Math.log(random()) * 1000) / (object.resource.updatesPerSecond * this.speed);
       // A timer may fire early, which would shorten the latency.
       while (performance.now() < dueMs) await setTimeout(Math.max(1, dueMs - performance.now()));
-      if (!this.#isUpdating) return;
+      if (signal.aborted) return;
       this.#update(object, dueMs).catch(this.#connections.fail);
     }
   }

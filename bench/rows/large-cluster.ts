@@ -153,10 +153,10 @@ export const LARGE_CLUSTER_ROWS: Row[] = [
   },
   {
     name: 'first-list',
-    title: 'first list of 10,000 pods, 717 updates a second',
+    title: 'first list of 10,000 pods, 717 updates a second (at least 5 rounds)',
     description:
       'Under the load of large-cluster, a server that has never listed anything lists 10,000 pods in pages of 500.',
-    maxRounds: 3,
+    minRounds: 5,
     run(bench) {
       const pods = podsOf(bench.size(10_000, 600));
       return underLoad(bench, pods, SHORT_SETTLE_MS, async () => {

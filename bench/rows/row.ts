@@ -13,9 +13,10 @@ import type {
 } from '../load/jobs.js';
 import type { Rota } from '../load/rota.js';
 import { type BackgroundJob, runJob, startBackgroundJob } from '../load/run-job.js';
-import type { Measures } from '../measures.js';
+import type { MeasureName, Measures } from '../measures.js';
 import { BenchServer, type ServerOptions } from '../server.js';
 import { startTlsCluster } from '../tls-cluster.js';
+import type { Seat } from '../turn-order.js';
 
 /** Where a row stands on a curve of its kind. */
 export interface CurvePoint {
@@ -35,6 +36,12 @@ export interface Row {
   readonly description: string;
   /** Fewer rounds than asked for, where one round takes minutes. */
   readonly maxRounds?: number;
+  /** More rounds than asked for, where one round is a single short event. Not in quick runs. */
+  readonly minRounds?: number;
+  /** All servers exist at once, and the row puts load on its own only within {@link RowBench.inTurn}. */
+  readonly takesTurns?: boolean;
+  /** The measures that the README shows, if not the usual ones. */
+  readonly summary?: readonly MeasureName[];
   /** It is measured on this server alone. */
   readonly only?: ContenderName;
   /** The row is a point of a chart rather than a line of the table. */
@@ -50,6 +57,8 @@ export interface RowSettings {
   readonly warmupMs: number;
   /** The row shares the machine with others; only those of `pods` can. */
   readonly rota?: Rota;
+  /** The same for a row that takes turns by itself. */
+  readonly seat?: Seat;
 }
 
 const JOB_TIMEOUT_MARGIN_MS = 120_000;
@@ -125,6 +134,11 @@ export class RowBench {
   /** Sends all load from now on to this member of the row's cluster. */
   aimAt(member: ClusterMember): void {
     this.clusterTarget = this.runningCluster?.target(member);
+  }
+
+  /** Runs `work` when it is this server's turn; at once if it has the machine to itself. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.settings.seat?.take(work) ?? work();
   }
 
   /** A number for full runs and one for quick ones. */

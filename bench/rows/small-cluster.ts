@@ -1,54 +1,97 @@
 import { setTimeout } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { callMethod } from '../call.js';
-import type { LoadConnection } from '../load/connection.js';
 import { ControlPlane, type Resource, type Update } from '../load/control-plane.js';
 import { listOn } from '../load/list-load.js';
-import { type Measures, median } from '../measures.js';
+import { type Measures, median, medians } from '../measures.js';
 import { memoryHeld } from '../memory-held.js';
-import { exactCpuMsOf } from '../processes.js';
+import { cpuSecondsOf, exactCpuMsOf } from '../processes.js';
 import type { BenchServer } from '../server.js';
-import { MeasuringWindow } from '../window.js';
 import type { Row, RowBench } from './row.js';
 
 /** API servers write it, and compact up to their previous write. */
 const COMPACTION_KEY = Buffer.from('compact_rev_key');
 const UPDATES_PER_READ = 4;
 const UPDATES_PER_LEASE = 5000;
-/** With the times below, the second compaction falls into the middle of the measured window. */
-const UPDATES_PER_COMPACTION = 12_000;
+/** Short beside the spells in which a shared machine is slow, long beside a compaction and its list. */
+const TURN_MS = 4000;
+/** After a turn, so that the writes which a server has put off do not meet the next one. */
+const REST_MS = 1000;
 /** Fills caches and compiles code, without the heap of a saturated server. */
-const WARMUP_SPEED = 2.5;
-const WARMUP_MS = 60_000;
-const SETTLE_MS = 10_000;
-const MEASURED_MS = 40_000;
+const WARMUP = { speed: 2.5, turns: 12, turnsPerCompaction: 6 };
+const SETTLE_TURNS = 2;
+/** 12,000 updates, as between two compactions of the warm-up. */
+const PERIOD_TURNS = 15;
+/** With the period's own, a median of seven. */
+const MORE_COMPACTIONS = 6;
 const IDLE_SECONDS = 10;
 
 /** What API servers do beside their updates. */
-function chores(
-  bench: RowBench,
-  pods: Resource,
-): (plane: ControlPlane, update: Update) => Promise<void> {
-  let lastRevision = 0;
-  let lastRound = Promise.resolve();
-  const compactAndList = async (client: LoadConnection): Promise<void> => {
+async function afterUpdate(plane: ControlPlane, { number, key, revision }: Update): Promise<void> {
+  if (number % UPDATES_PER_READ === 0) {
+    const { kvs } = await callMethod(plane.client(number + 1), KV.methods.range, { key });
+    if ((kvs[0]?.modRevision ?? 0) < revision) throw new Error(`a stale read of ${key}`);
+  }
+  if (number % UPDATES_PER_LEASE === 0) await plane.grantLease();
+}
+
+interface Turn {
+  readonly startMs: number;
+  /** When the last answer and event had come. */
+  readonly endMs: number;
+  readonly memory: Measures;
+  /** What all members had used before it. */
+  readonly cpuSecondsBefore: number;
+}
+
+/** The load of one cluster, which comes in turns. */
+class TurnLoad {
+  readonly #bench: RowBench;
+  readonly #members: readonly BenchServer[];
+  readonly #plane: ControlPlane;
+  readonly #pods: Resource;
+  #compactions = 0;
+  #lastRevision = 0;
+
+  constructor(
+    bench: RowBench,
+    members: readonly BenchServer[],
+    plane: ControlPlane,
+    pods: Resource,
+  ) {
+    this.#bench = bench;
+    this.#members = members;
+    this.#plane = plane;
+    this.#pods = pods;
+  }
+
+  take({ compacts = false, speed = 1, restMs = REST_MS } = {}): Promise<Turn> {
+    const bench = this.#bench;
+    const durationMs = bench.size(TURN_MS, 500);
+    return bench.inTurn(async () => {
+      const cpuSecondsBefore = this.#members.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+      const startMs = performance.now();
+      this.#plane.speed = speed;
+      this.#plane.startUpdates();
+      const [memory] = await Promise.all([
+        memoryHeld(this.#members, durationMs),
+        compacts && setTimeout(durationMs / 4).then(() => this.#compactAndList()),
+      ]);
+      await this.#plane.stopUpdates();
+      const endMs = performance.now();
+      await setTimeout(bench.size(restMs, 0));
+      return { startMs, endMs, memory, cpuSecondsBefore };
+    });
+  }
+
+  async #compactAndList(): Promise<void> {
+    const client = this.#plane.client(++this.#compactions);
+    const revision = this.#lastRevision;
     const { header } = await callMethod(client, KV.methods.put, { key: COMPACTION_KEY });
-    if (lastRevision > 0) await callMethod(client, KV.methods.compact, { revision: lastRevision });
-    lastRevision = header?.revision ?? 0;
-    await listOn(client, { ...pods, limit: 500 });
-  };
-  return async (plane, { number, key, revision }) => {
-    if (number % UPDATES_PER_READ === 0) {
-      const { kvs } = await callMethod(plane.client(number + 1), KV.methods.range, { key });
-      if ((kvs[0]?.modRevision ?? 0) < revision) throw new Error(`a stale read of ${key}`);
-    }
-    if (number % UPDATES_PER_LEASE === 0) await plane.grantLease();
-    const period = number / bench.size(UPDATES_PER_COMPACTION, 150);
-    if (!Number.isInteger(period)) return;
-    // A compaction that a later one overtakes is refused.
-    lastRound = lastRound.then(() => compactAndList(plane.client(period)));
-    await lastRound;
-  };
+    if (revision > 0) await callMethod(client, KV.methods.compact, { revision });
+    this.#lastRevision = header?.revision ?? 0;
+    await listOn(client, { ...this.#pods, limit: 500 });
+  }
 }
 
 /** Of all members in the median second, since a rare job may fall into so short a time. */
@@ -63,34 +106,61 @@ async function idleCpuMs(members: readonly BenchServer[], seconds: number): Prom
   return median(samples);
 }
 
+async function warmUp(bench: RowBench, load: TurnLoad): Promise<void> {
+  for (let turn = 0; turn < bench.size(WARMUP.turns, 1); turn++) {
+    const compacts = turn % WARMUP.turnsPerCompaction === 0;
+    await load.take({ compacts, speed: WARMUP.speed, restMs: 0 });
+  }
+  for (let turn = 0; turn < bench.size(SETTLE_TURNS, 0); turn++) await load.take();
+}
+
+/**
+ * 1. A period: one turn with a compaction, then quiet ones. It gives CPU time and memory.
+ * 2. More turns with a compaction, for their p99 alone: so many compactions would distort the CPU time.
+ * 3. All clusters are idle.
+ */
 async function measure(
   bench: RowBench,
   members: readonly BenchServer[],
   plane: ControlPlane,
+  load: TurnLoad,
 ): Promise<Measures> {
-  plane.speed = WARMUP_SPEED;
-  await setTimeout(bench.size(WARMUP_MS, 300));
-  plane.speed = 1;
-  await setTimeout(bench.size(SETTLE_MS, 0));
-  const otherPids = members.slice(1).map(({ pid }) => pid);
-  const window = new MeasuringWindow(bench.server.pid, false, otherPids);
-  const beganMs = performance.now();
-  const memory = await memoryHeld(members, bench.size(MEASURED_MS, 1000));
-  const { cpuSeconds } = window.close();
-  const latencies = await plane.latenciesOfLast((performance.now() - beganMs) / 1000);
-  await plane.stopUpdates();
+  const first = await load.take({ compacts: true });
+  const period = [first];
+  while (period.length < bench.size(PERIOD_TURNS, 2)) period.push(await load.take());
+  const next = await load.take({ compacts: true });
+  const compacting = [first, next];
+  while (compacting.length <= bench.size(MORE_COMPACTIONS, 1)) {
+    compacting.push(await load.take({ compacts: true }));
+  }
+  // An empty turn begins when the others have had their last one.
+  await bench.inTurn(async () => {});
   await setTimeout(bench.size(2000, 0));
+  const idleCpuMsPerSecond = await idleCpuMs(members, bench.size(IDLE_SECONDS, 1));
+
+  const all = await plane.latenciesBetween(first.startMs, next.startMs);
+  const quiet = await plane.latenciesBetween(first.endMs, next.startMs);
+  const ofCompactions = await Promise.all(
+    compacting.map(({ startMs, endMs }) => plane.latenciesBetween(startMs, endMs)),
+  );
+  // Work between the turns counts. Mere idling does not, or the figure would grow with the number of servers.
+  const loadedMs = period.reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0);
+  const pausedSeconds = (next.startMs - first.startMs - loadedMs) / 1000;
+  const cpuMs =
+    (next.cpuSecondsBefore - first.cpuSecondsBefore) * 1000 - pausedSeconds * idleCpuMsPerSecond;
   return {
-    ...memory,
-    p50Us: latencies.quantileUs(0.5),
-    p99Us: latencies.quantileUs(0.99),
-    cpuSecondsPer1000: (cpuSeconds * 1000) / latencies.count,
-    idleCpuMsPerSecond: await idleCpuMs(members, bench.size(IDLE_SECONDS, 1)),
+    ...medians(period.map(({ memory }) => memory)),
+    p50Us: quiet.quantileUs(0.5),
+    p99Us: all.quantileUs(0.99),
+    quietP99Us: quiet.quantileUs(0.99),
+    compactionP99Us: median(ofCompactions.map((latencies) => latencies.quantileUs(0.99))),
+    cpuSecondsPer1000: cpuMs / all.count,
+    idleCpuMsPerSecond,
   };
 }
 
 async function run(bench: RowBench): Promise<Measures> {
-  const members = await bench.startTlsCluster();
+  const members = await bench.inTurn(() => bench.startTlsCluster());
   const keys = (full: number): number => bench.size(full, 100);
   const pods = {
     prefix: '/registry/pods/',
@@ -111,8 +181,20 @@ async function run(bench: RowBench): Promise<Measures> {
   ];
   const ports = members.map(({ clientPort }) => clientPort);
   return ControlPlane.run(
-    { ...bench.targetOfJobs(), ports, resources, fillStreams: 3, afterUpdate: chores(bench, pods) },
-    (plane) => measure(bench, members, plane),
+    {
+      ...bench.targetOfJobs(),
+      ports,
+      resources,
+      fillStreams: 3,
+      scheduleFill: (fill) => bench.inTurn(fill),
+      afterUpdate,
+    },
+    async (plane) => {
+      await plane.stopUpdates();
+      const load = new TurnLoad(bench, members, plane, pods);
+      await warmUp(bench, load);
+      return measure(bench, members, plane, load);
+    },
   );
 }
 
@@ -122,8 +204,18 @@ export const SMALL_CLUSTER_ROWS: Row[] = [
     name: 'small-cluster',
     title: 'three members, mutual TLS, 200 transactions a second (memory of one)',
     description:
-      'Each of three members has a client that updates, reads and watches leases, pods and events: 200 transactions a second in all, at random moments. CPU time is that of all members, memory that of one.',
+      'Each of three members has a client that updates, reads and watches leases, pods and events: 200 transactions a second in all, at random moments. The clusters take turns of 4 s, some with a compaction and a list. CPU time is that of all members, memory that of one.',
     maxRounds: 1,
+    takesTurns: true,
+    summary: [
+      'p50Us',
+      'quietP99Us',
+      'compactionP99Us',
+      'cpuSecondsPer1000',
+      'residentMegabytes',
+      'anonymousMegabytes',
+      'idleCpuMsPerSecond',
+    ],
     run,
   },
 ];

@@ -7,7 +7,14 @@ import type { MeasureName } from '../../bench/measures.js';
 import { requireOpenssl } from '../support/certificates.js';
 
 const WANTED: Record<string, MeasureName[]> = {
-  'small-cluster': ['anonymousMegabytes', 'cpuSecondsPer1000', 'p99Us'],
+  'small-cluster': [
+    'anonymousMegabytes',
+    'cpuSecondsPer1000',
+    'p50Us',
+    'p99Us',
+    'quietP99Us',
+    'compactionP99Us',
+  ],
   'large-cluster': [
     'streamSeconds',
     'snapshotSeconds',

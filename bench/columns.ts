@@ -1,11 +1,12 @@
-/** Compares versions of Node.js: etcd and kvorum on each of them take turns in one run. */
+/** Compares more than two servers in one run: etcd, other builds of kvorum, and this one on several versions of Node.js. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { programAt } from '../test/support/programs.js';
 import { repositoryRoot } from '../test/support/repository.js';
 import type { BenchOptions } from './command-line.js';
-import { runOnce } from './compare.js';
-import { type Contender, etcdContender } from './contenders.js';
+import { runRounds } from './compare.js';
+import { type Contender, etcdContender, kvorumContender } from './contenders.js';
 import { benchDirectory } from './directories.js';
 import { formatNumber, formatRatio } from './format.js';
 import { MEASURE_NAMES, MEASURES, type Measures, medians } from './measures.js';
@@ -33,21 +34,13 @@ function kvorumOn(node: string): Contender {
   return { name: 'kvorum', title, program };
 }
 
-/** The medians of a row, in the order of the contenders. */
-async function measureRow(
-  row: Row,
-  contenders: readonly Contender[],
-  options: BenchOptions,
-): Promise<Measures[]> {
-  const results = contenders.map((contender) => ({ contender, rounds: [] as Measures[] }));
-  for (let round = 1; round <= options.rounds; round++) {
-    for (const { contender, rounds } of round % 2 === 1 ? results : results.toReversed()) {
-      const measures = await runOnce(row, contender, options);
-      console.error(`${row.name}: round ${round}, ${contender.title}: ${JSON.stringify(measures)}`);
-      rounds.push(measures);
-    }
-  }
-  return results.map(({ rounds }) => medians(rounds));
+function contendersOf({ alone, builds, nodes }: BenchOptions): Contender[] {
+  const etcd = alone ? undefined : etcdContender();
+  return [
+    ...(etcd === undefined ? [] : [etcd]),
+    ...builds.map((path): Contender => ({ name: 'kvorum', title: path, program: programAt(path) })),
+    ...(nodes.length > 0 ? nodes.map(kvorumOn) : [kvorumContender()]),
+  ];
 }
 
 function printLine(cells: readonly string[]): void {
@@ -57,19 +50,37 @@ function printLine(cells: readonly string[]): void {
 function printRow(row: Row, [first = {}, ...others]: readonly Measures[]): void {
   for (const name of MEASURE_NAMES) {
     const base = first[name];
-    if (base === undefined || MEASURES[name].better === 'none') continue;
+    const isMeasured = [first, ...others].some((measures) => measures[name] !== undefined);
+    if (!isMeasured || MEASURES[name].better === 'none') continue;
     const cells = others.map(
-      (other) => `${formatNumber(other[name])} (${formatRatio(Number(other[name]) / base)})`,
+      (other) =>
+        `${formatNumber(other[name])} (${formatRatio(Number(other[name]) / Number(base))})`,
     );
     printLine([row.name, MEASURES[name].title, formatNumber(base), ...cells]);
   }
 }
 
-/** Prints a table with a column for each server, and its ratio to the first one. Rejects if a round fails. */
-export async function compareRuntimes(options: BenchOptions): Promise<void> {
-  const etcd = etcdContender();
-  const contenders = [...(etcd === undefined ? [] : [etcd]), ...options.nodes.map(kvorumOn)];
+/** Prints a table with a column for each server, and its ratio to the first one. Resolves to false if a round has failed. */
+export async function compareInColumns(
+  options: BenchOptions,
+  progress: (text: string) => void,
+): Promise<boolean> {
+  const contenders = contendersOf(options);
+  let isComplete = true;
   printLine(['row', 'measure', ...contenders.map(({ title }) => title)]);
   printLine(['---', '---', ...contenders.map(() => '---:')]);
-  for (const row of options.rows) printRow(row, await measureRow(row, contenders, options));
+  for (const row of options.rows) {
+    const outcomes = await runRounds(row, contenders, options, progress);
+    for (const { contender, rounds, failure } of outcomes) {
+      progress(`${row.name}, ${contender.title}: ${JSON.stringify(rounds)}`);
+      if (failure === undefined) continue;
+      progress(`${row.name} failed on ${contender.title}: ${failure}`);
+      isComplete = false;
+    }
+    printRow(
+      row,
+      outcomes.map(({ rounds }) => medians(rounds)),
+    );
+  }
+  return isComplete;
 }
