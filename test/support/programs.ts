@@ -19,6 +19,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   h2load: 'nghttp2-client',
   minio: 'minio-server of conda-forge',
   nghttp: 'nghttp2-client',
+  nginx: 'nginx of conda-forge',
   chromium: 'chromium',
   curl: 'curl',
   'docker-compose': 'docker-compose',
