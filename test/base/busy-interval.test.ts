@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { BusyInterval } from '../../src/base/busy-interval.js';
-import { CoarseTime } from '../../src/base/coarse-time.js';
+import { CoarseTime, MIN_QUESTIONS } from '../../src/base/coarse-time.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 test('a regular task runs while there is something to do', () => {
@@ -27,13 +27,34 @@ test('a regular task runs while there is something to do', () => {
   assert.equal(runs, 4);
 });
 
-test('coarse time is late by its precision at most, also after a rest', () => {
+for (const questions of [1, MIN_QUESTIONS - 1, 2 * MIN_QUESTIONS]) {
+  test(`coarse time is late by its precision at most, also after a rest: ${questions} at once`, () => {
+    const clock = new ManualClock();
+    const time = new CoarseTime(clock.scope, 25);
+    let lastMs = 0;
+    for (const stepMs of [0, 10, 10, 10, 24, 1, 1000, 30, 5, 60_000, 1]) {
+      clock.advance(stepMs);
+      for (let count = 0; count < questions; count++) {
+        const nowMs = time.nowMs();
+        const lateMs = clock.nowMs() - nowMs;
+        assert.ok(lateMs >= 0 && lateMs < 25 && nowMs >= lastMs, `${lateMs} ms late`);
+        lastMs = nowMs;
+      }
+    }
+    clock.scope.close();
+  });
+}
+
+test('coarse time has a timer only while it is asked often', () => {
   const clock = new ManualClock();
-  const time = new CoarseTime(clock.scope, 25);
-  for (const stepMs of [0, 10, 10, 10, 24, 1, 1000, 30, 5, 60_000, 1]) {
-    clock.advance(stepMs);
-    const lateMs = clock.nowMs() - time.nowMs();
-    assert.ok(lateMs >= 0 && lateMs < 25, `${lateMs} ms late`);
+  const time = new CoarseTime(clock, 25);
+  for (let count = 0; count < 1000; count++) {
+    clock.advance(1);
+    assert.equal(time.nowMs(), clock.nowMs());
+    assert.equal(clock.timerCount, 0);
   }
-  clock.scope.close();
+  for (let count = 0; count < MIN_QUESTIONS; count++) time.nowMs();
+  assert.equal(clock.timerCount, 1);
+  clock.advance(50);
+  assert.equal(clock.timerCount, 0);
 });

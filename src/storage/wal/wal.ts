@@ -323,12 +323,23 @@ export class Wal {
         for (const done of callbacks) done(null);
       });
     }
-    if (this.#buffer.length === 0) return;
-    this.#cancelTimer ??= this.#dependencies.clock.setTimeout(() => {
+    if (this.#buffer.length > 0) this.#writeRestAfter(UNSYNCED_DELAY_MS);
+  }
+
+  /**
+   * The append after such a write needs a sync of its own, which is slower. So there is none while appends take
+   * the rest along often enough.
+   */
+  #writeRestAfter(delayMs: number): void {
+    const { clock } = this.#dependencies;
+    this.#cancelTimer ??= clock.setTimeout(() => {
       this.#cancelTimer = undefined;
       const idle = this.#inFlight === undefined && this.#failure === undefined;
-      if (idle && this.#buffer.length > 0) this.#write(this.#buffer.takeChunk());
-    }, UNSYNCED_DELAY_MS);
+      if (!idle || this.#buffer.length === 0) return;
+      const leftMs = Math.floor(this.#inFlightSinceMs + UNSYNCED_DELAY_MS - clock.nowMs());
+      if (leftMs > 0) this.#writeRestAfter(leftMs);
+      else this.#write(this.#buffer.takeChunk());
+    }, delayMs);
   }
 
   #write(chunk: Chunk): void {

@@ -50,7 +50,10 @@ export interface TimerWheelOptions {
 /**
  * A hashed timer wheel (Varghese and Lauck, scheme 6): scheduling and cancelling take O(1), and all entries
  * share one system timer. Entries are never called early, and late by less than one tick plus the delay of
- * the event loop. The system timer runs only while entries are scheduled.
+ * the event loop.
+ *
+ * Calls end long before their deadlines, so the system timer is set for the earliest entry and left alone when that
+ * is cancelled. Only a wheel that skips pauses wakes at every tick while it has entries: that is how it sees them.
  */
 export class TimerWheel {
   readonly #tickMs: number;
@@ -61,6 +64,8 @@ export class TimerWheel {
   #currentTick = 0;
   #count = 0;
   #stopTicking: (() => void) | undefined;
+  /** The tick for which the system timer is set, unless it runs at every tick. */
+  #wakeTick = Number.POSITIVE_INFINITY;
 
   constructor(options: TimerWheelOptions, dependencies: { readonly clock: Clock }) {
     this.#tickMs = options.tickMs;
@@ -73,7 +78,7 @@ export class TimerWheel {
   schedule(entry: TimerEntry, delayMs: number): void {
     this.cancel(entry);
     const sinceOriginMs = this.#clock.nowMs() - this.#originMs;
-    if (this.#count === 0) this.#start(sinceOriginMs);
+    if (this.#count === 0) this.#currentTick = Math.floor(sinceOriginMs / this.#tickMs);
     const tick = Math.ceil((sinceOriginMs + delayMs) / this.#tickMs);
     entry.timerTick = Math.max(tick, this.#currentTick + 1);
     const slot = entry.timerTick % SLOTS;
@@ -84,24 +89,37 @@ export class TimerWheel {
     if (head !== null) head.timerPrevious = entry;
     this.#slots[slot] = entry;
     this.#count += 1;
+    if (this.#skipsPauses) {
+      this.#stopTicking ??= this.#clock.setInterval(() => this.#tick(), this.#tickMs);
+    } else if (entry.timerTick < this.#wakeTick) this.#wakeAt(entry.timerTick);
   }
 
   /** Does nothing if the entry is not scheduled. */
   cancel(entry: TimerEntry): void {
     if (entry.timerSlot >= 0) this.#unlink(entry);
     entry.timerSlot = TIMER_IDLE;
-    if (this.#count === 0) this.close();
+    if (this.#count === 0 && this.#skipsPauses) this.close();
   }
 
   /** Stops the system timer; scheduled entries will not be called. */
   close(): void {
     this.#stopTicking?.();
     this.#stopTicking = undefined;
+    this.#wakeTick = Number.POSITIVE_INFINITY;
   }
 
-  #start(sinceOriginMs: number): void {
-    this.#currentTick = Math.floor(sinceOriginMs / this.#tickMs);
-    this.#stopTicking ??= this.#clock.setInterval(() => this.#tick(), this.#tickMs);
+  #wakeAt(tick: number): void {
+    this.close();
+    this.#wakeTick = tick;
+    const delayMs = this.#originMs + tick * this.#tickMs - this.#clock.nowMs();
+    this.#stopTicking = this.#clock.setTimeout(() => this.#tick(), Math.max(1, Math.ceil(delayMs)));
+  }
+
+  /** The first tick whose slot has an entry, which may be due only in a later round. There must be one. */
+  #nextUsedTick(): number {
+    let tick = this.#currentTick + 1;
+    while (this.#slots[tick % SLOTS] === null) tick++;
+    return tick;
   }
 
   #unlink(entry: TimerEntry): void {
@@ -147,5 +165,6 @@ export class TimerWheel {
       entry.onTimer();
     }
     if (this.#count === 0) this.close();
+    else if (!this.#skipsPauses) this.#wakeAt(this.#nextUsedTick());
   }
 }

@@ -31,6 +31,7 @@ import {
   WalSnapshotError,
 } from '../../../src/storage/wal/index.js';
 import fc from '../../support/fast-check.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 
 const METADATA = Buffer.from('metadata');
@@ -172,6 +173,24 @@ describe('group commit', () => {
     assert.deepEqual([disk.writeCount, disk.syncCount], [writesBefore + 1, syncsBefore + 1]);
     await append(wal, [], state(2, 2, 8n));
     assert.equal(disk.syncCount, syncsBefore + 2, 'a vote must be durable');
+    await wal.close();
+  });
+
+  it('writes a commit index by itself only after 100 ms without another write', async () => {
+    const [disk, clock] = [new MemoryDisk(), new ManualClock()];
+    const wal = await createWal({ directory: '/wal' }, { ...dependencies(disk), clock }, METADATA);
+    const writesBefore = disk.writeCount;
+    for (let index = 1; index <= 10; index++) {
+      clock.advance(70);
+      await append(wal, entries(index, 1), state(index - 1));
+      await append(wal, [], state(index));
+    }
+    clock.advance(99);
+    assert.equal(disk.writeCount, writesBefore + 10);
+    assert.notEqual(wal.pendingBytes, 0);
+    clock.advance(1);
+    while (wal.pendingBytes > 0) await new Promise(setImmediate);
+    assert.equal(disk.writeCount, writesBefore + 11);
     await wal.close();
   });
 

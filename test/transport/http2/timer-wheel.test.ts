@@ -6,6 +6,7 @@ import fc from '../../support/fast-check.js';
 
 /** A clock that goes when it is told to. */
 class ManualClock implements Clock {
+  timersStarted = 0;
   #nowMs = 0;
   #interval: { callback: () => void; periodMs: number; nextMs: number } | undefined;
 
@@ -25,11 +26,17 @@ class ManualClock implements Clock {
     return this.#nowMs;
   }
 
-  setTimeout(): () => void {
-    throw new Error('not needed');
+  setTimeout(callback: () => void, delayMs: number): () => void {
+    const cancel = this.setInterval(() => {
+      cancel();
+      callback();
+    }, delayMs);
+    return cancel;
   }
 
   setInterval(callback: () => void, periodMs: number): () => void {
+    assert.equal(this.#interval, undefined, 'a wheel has one system timer');
+    this.timersStarted++;
     const interval = { callback, periodMs, nextMs: this.#nowMs + periodMs };
     this.#interval = interval;
     return () => {
@@ -60,27 +67,28 @@ class ManualClock implements Clock {
 
 const TICK_MS = 10;
 
-function newWheel(): { clock: ManualClock; wheel: TimerWheel } {
+function newWheel(skipsPauses = false): { clock: ManualClock; wheel: TimerWheel } {
   const clock = new ManualClock();
-  return { clock, wheel: new TimerWheel({ tickMs: TICK_MS }, { clock }) };
+  return { clock, wheel: new TimerWheel({ tickMs: TICK_MS, skipsPauses }, { clock }) };
 }
 
 describe('TimerWheel', () => {
   it('calls each entry once, never early and at most a tick late', () => {
-    const plan = fc.array(fc.record({ afterMs: fc.nat(200), delayMs: fc.nat(20_000) }), {
-      maxLength: 50,
-    });
+    const step = { afterMs: fc.nat(200), delayMs: fc.nat(20_000), isCancelled: fc.boolean() };
+    const plan = fc.array(fc.record(step), { maxLength: 50 });
     fc.assert(
-      fc.property(plan, (steps) => {
-        const { clock, wheel } = newWheel();
+      fc.property(plan, fc.boolean(), (steps, skipsPauses) => {
+        const { clock, wheel } = newWheel(skipsPauses);
         const lateMs: number[] = [];
-        for (const { afterMs, delayMs } of steps) {
+        for (const { afterMs, delayMs, isCancelled } of steps) {
           clock.advance(afterMs);
           const dueMs = clock.nowMs() + delayMs;
-          wheel.schedule(new Timer(() => lateMs.push(clock.nowMs() - dueMs)), delayMs);
+          const timer = new Timer(() => lateMs.push(clock.nowMs() - dueMs));
+          wheel.schedule(timer, delayMs);
+          if (isCancelled) wheel.cancel(timer);
         }
         clock.advance(30_000);
-        assert.equal(lateMs.length, steps.length);
+        assert.equal(lateMs.length, steps.filter(({ isCancelled }) => !isCancelled).length);
         for (const late of lateMs) assert.ok(late >= 0 && late <= 2 * TICK_MS, `${late} ms late`);
         assert.equal(clock.isTicking, false);
       }),
@@ -135,8 +143,20 @@ describe('TimerWheel', () => {
     assert.deepEqual(calledAt, [100, 200, 300]);
   });
 
-  it('ticks only while something is scheduled', () => {
+  it('sets its system timer once for calls that end before their deadlines', () => {
     const { clock, wheel } = newWheel();
+    for (let count = 0; count < 1000; count++) {
+      const timer = new Timer(() => assert.fail('cancelled'));
+      wheel.schedule(timer, 60_000);
+      clock.advance(15);
+      wheel.cancel(timer);
+    }
+    clock.advance(60_000);
+    assert.deepEqual([clock.timersStarted, clock.isTicking], [1, false]);
+  });
+
+  it('ticks only while something is scheduled', () => {
+    const { clock, wheel } = newWheel(true);
     assert.equal(clock.isTicking, false);
     const timer = new Timer(() => {});
     wheel.schedule(timer, 50);
