@@ -7,8 +7,11 @@ import { createRequire } from 'node:module';
 
 /** See scripts/copy-crc-library.mjs. */
 const LIBRARY_PATH = '../../programs/crc32/index.cjs';
-/** A call of the library takes 500 ns and 0.3 ns a byte, the tables 1 ns a byte: they meet near 800 bytes. */
-export const MIN_NATIVE_BYTES = 800;
+/**
+ * A call of the library takes 500 ns and 0.3 ns a byte, the tables 1 ns a byte: they meet near 800 bytes. But between
+ * a control plane's writes the tables leave the processor's cache, and a node's lease then takes over 10 µs with them.
+ */
+export const MIN_NATIVE_BYTES = 400;
 /**
  * Loading the library takes 2.5 MB, and as long as the tables need for this many bytes (15 ms). So a thread
  * loads it only after that much long input, and a short command or an idle member never does.

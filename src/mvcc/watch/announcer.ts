@@ -59,7 +59,6 @@ function onlyOf(changes: ChangeList | undefined): KeyChange | undefined {
  */
 export class Announcer {
   readonly #dependencies: AnnouncerDependencies;
-  readonly #matches: Watcher[] = [];
   /** The revisions that are being announced or wait for it. */
   #waiting: RevisionChanges[] = [];
   #waitingChanges = 0;
@@ -95,11 +94,11 @@ export class Announcer {
     if (synced.size === 0) return;
     const first = onlyOf(listedChanges);
     if (first !== undefined) {
-      this.#matches.length = 0;
-      synced.collect(first.key, this.#matches);
-      if (this.#matches.length === 0) return;
-      if (this.#matches.length <= WORK_PER_TURN) {
-        this.#sendEvent(revision, this.#eventOf(first), this.#matches, 0);
+      const matches: Watcher[] = [];
+      synced.collect(first.key, matches);
+      if (matches.length === 0) return;
+      if (matches.length <= WORK_PER_TURN) {
+        this.#sendEvent(revision, this.#eventOf(first), matches, 0);
         return;
       }
     }

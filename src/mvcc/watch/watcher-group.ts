@@ -48,7 +48,7 @@ export class WatcherGroup implements Iterable<Watcher> {
 
   /** Appends the watchers whose range contains `key`. */
   collect(key: string, found: Watcher[]): void {
-    const ofKey = this.byKey.get(key);
+    const ofKey = this.byKey.size === 0 ? undefined : this.byKey.get(key);
     if (ofKey !== undefined) for (const watcher of ofKey) found.push(watcher);
     if (!this.byRange.isEmpty) this.byRange.collect(key, found);
   }

@@ -1,4 +1,4 @@
-import type { RecordVisitor } from './leveldb/index.js';
+import { compareKeys, type RecordVisitor } from './leveldb/index.js';
 
 /** A change copies and stores one chunk, which has about 200 revisions at most. */
 const MAX_CHUNK_BYTES = 4096;
@@ -20,6 +20,7 @@ export class DeletedKeys {
   /** In ascending order; none is empty. */
   readonly chunks: readonly Uint8Array[];
   #sizeBytes: number | undefined;
+  #lastKey: Buffer | undefined;
 
   constructor(chunks: readonly Uint8Array[]) {
     this.chunks = chunks;
@@ -66,10 +67,18 @@ export class DeletedKeys {
   }
 
   has(key: Uint8Array): boolean {
+    if (this.#endsBefore(key)) return false;
     const chunk = this.chunks[this.#chunkOf(key)];
     if (chunk === undefined) return false;
     const offset = seek(chunk, 0, key);
     return offset < chunk.length && compareAt(chunk, offset, key) === 0;
+  }
+
+  /** Every new record is asked for, and most reads are of those since the last compaction. They need no search. */
+  #endsBefore(key: Uint8Array): boolean {
+    this.#lastKey ??= [...keysOf(this.chunks.at(-1) ?? new Uint8Array(0))].at(-1);
+    const last = this.#lastKey;
+    return last === undefined || compareKeys(last, last.length, key, key.length) < 0;
   }
 
   /** Passes on the records of one ascending walk that are not deleted. */

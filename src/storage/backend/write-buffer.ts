@@ -88,9 +88,9 @@ export class WriteBuffer {
   #hasUnsealed = false;
   #slicesEnd = 0;
   #slicesBytes = 0;
-  /** Where the newest record of each key is among those that are not packed; complete up to `#lookedUpTo`. */
-  readonly #positions = new Map<string, number>();
-  #lookedUpTo = 0;
+  /** Among the records that are not packed: the newest one of each hash, and for each the one before it, or -1. */
+  readonly #newestByHash = new Map<number, number>();
+  #earlier: number[] = [];
 
   get recordCount(): number {
     return this.#packedRecords + this.#keys.length;
@@ -131,8 +131,8 @@ export class WriteBuffer {
     this.#prefixes = [];
     this.#keys = [];
     this.#values = [];
-    this.#positions.clear();
-    this.#lookedUpTo = 0;
+    this.#newestByHash.clear();
+    this.#earlier = [];
   }
 
   /**
@@ -196,12 +196,17 @@ export class WriteBuffer {
 
   /** The newest record for the key. */
   find(prefix: number, key: Buffer): BufferedRecord | undefined {
-    for (; this.#lookedUpTo < this.#keys.length; this.#lookedUpTo++) {
-      const at = this.#lookedUpTo;
-      this.#positions.set(mapKey(this.#prefixes[at] ?? 0, this.#keys[at] ?? key), at);
+    const keys = this.#keys;
+    const earlier = this.#earlier;
+    for (let at = earlier.length; at < keys.length; at++) {
+      const hash = hashOf(keys[at] as Buffer);
+      earlier.push(this.#newestByHash.get(hash) ?? -1);
+      this.#newestByHash.set(hash, at);
     }
-    const newest = this.#positions.get(mapKey(prefix, key));
-    if (newest !== undefined) return this.#unpacked(newest);
+    for (let at = this.#newestByHash.get(hashOf(key)) ?? -1; at >= 0; at = earlier[at] as number) {
+      if (this.#prefixes[at] === prefix && key.equals(keys[at] as Buffer))
+        return this.#unpacked(at);
+    }
     for (let index = this.#packed.length - 1; index >= 0; index--) {
       const record = this.#packed[index]?.find(prefix, key);
       if (record !== undefined) return record;
@@ -210,6 +215,9 @@ export class WriteBuffer {
   }
 }
 
-function mapKey(prefix: number, key: Buffer): string {
-  return String.fromCharCode(prefix) + key.toString('latin1');
+/** FNV-1a, as a small integer. Making a string of each key would slow down every read beside a compaction. */
+function hashOf(key: Buffer): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ (key[at] as number), 0x01000193);
+  return hash >>> 2;
 }

@@ -39,6 +39,27 @@ describe('records that wait to be written', () => {
     }
   });
 
+  it('are told apart if their keys or hashes are the same, between any additions', () => {
+    const buffer = new WriteBuffer();
+    // Both words have the same FNV-1a.
+    const places = [KEY, LEASE].flatMap((prefix) =>
+      ['costarring', 'liquid'].map((word) => ({ prefix, key: Buffer.from(word) })),
+    );
+    const newest: (BufferedRecord | undefined)[] = places.map(() => undefined);
+    for (let number = 0; number < 9000; number++) {
+      const at = (number * number + (number >> 2)) % places.length;
+      const { prefix, key } = places[at] ?? assert.fail();
+      const value = number % 3 === 0 ? undefined : Buffer.from(`${number}`);
+      buffer.add(prefix, key, value);
+      newest[at] = { prefix, key, value };
+      if (number > 20 && number % 89 > 0) continue;
+      assert.deepEqual(
+        places.map((place) => buffer.find(place.prefix, place.key)),
+        newest,
+      );
+    }
+  });
+
   it('are found among a million without making a table of them all', () => {
     const buffer = new WriteBuffer();
     const value = Buffer.from('value');
