@@ -72,7 +72,7 @@ export class TimelineGuard implements MessageGuard {
   readonly #trust = new WeakMap<KnownPeer, Trust>();
   #isListening = false;
   /** The term and the timeline at the last write of the timeline file. */
-  #savedAt = '';
+  #savedAt: { readonly term: number; readonly id: string | undefined } | undefined;
 
   constructor(options: ServerOptions, data: OwnData, dependencies: TimelineGuardDependencies) {
     this.#options = options;
@@ -396,9 +396,10 @@ export class TimelineGuard implements MessageGuard {
     if (driver.leader !== NO_NODE) this.#isListening = false;
     this.#updateBan();
     // An election writes to the WAL, whose time then no longer shows the last write of a client.
-    const savedAt = `${lastTermOf(this.#data.log.storage)} ${this.#ownState}`;
-    if (savedAt === this.#savedAt || !this.#hasData) return;
-    this.#savedAt = savedAt;
+    const term = lastTermOf(this.#data.log.storage);
+    const id = this.#data.state.cluster.timeline?.id;
+    if ((this.#savedAt?.term === term && this.#savedAt.id === id) || !this.#hasData) return;
+    this.#savedAt = { term, id };
     void file.save(this.#judge.lastWriteUnixMs);
   }
 
@@ -406,7 +407,7 @@ export class TimelineGuard implements MessageGuard {
     const { known } = this;
     known.forgetStrangers();
     if (!this.#hasData) return;
-    const { id } = this.label;
+    const id = timelineOf(this.#data)?.id;
     const isInDoubt = (peer: KnownPeer): boolean => {
       const { level, claimsRemoval } = this.#trustOf(peer);
       const hasId = Boolean(id || peer.label?.id);

@@ -10,11 +10,15 @@ import type { RaftDriver } from '../server/replication/raft-driver.js';
 import { EMPTY_ORIGIN, plainOrigin } from './facts.js';
 import { DEFAULT_TOKEN } from './identity.js';
 import type { OwnData } from './landmarks.js';
-import type { PeerTimelines } from './peer-timelines.js';
+import type { KnownPeer, PeerTimelines } from './peer-timelines.js';
 import type { TimelineFile } from './timeline-file.js';
 
 /** Raft may drop a proposal, for example while the leadership is transferred. */
 const REPEAT_MS = 5000;
+
+/** Whether an answer gives no reason for a new record. */
+const isOn = (id: string, answer: KnownPeer['answer']): boolean =>
+  answer === undefined || answer.standing.timeline?.id === id;
 
 export interface TimelineKeeperDependencies {
   readonly scope: Scope;
@@ -65,6 +69,7 @@ export class TimelineKeeper {
       this.#proposed = undefined;
     }
     if (this.#proposed && scope.nowMs() - this.#proposed.atMs < REPEAT_MS) return;
+    if (id !== '' && this.#dependencies.known.all.every(({ answer }) => isOn(id, answer))) return;
     const timeline = this.#wanted();
     if (timeline === undefined) return;
     this.#proposed = { timeline, atMs: scope.nowMs() };
