@@ -93,7 +93,7 @@ export class Peer {
   }
 
   /**
-   * Sends a message over its stream. If there is no stream yet, posts it instead. If the queue is full, drops
+   * Queues a message for its stream. If there is no stream yet, posts it instead. If the queue is full, drops
    * it.
    */
   send(message: Message): void {
@@ -112,6 +112,12 @@ export class Peer {
       isAccepted = this.#pipeline.enqueue(message);
     }
     if (!isAccepted) dropped(message, this.#id, channel, this.#status, this.#context);
+  }
+
+  /** Writes the messages that {@link send} has queued for the streams. */
+  flush(): void {
+    this.#writers.msgapp.flush();
+    this.#writers.message.flush();
   }
 
   /** Sends a snapshot; resolves when the transfer has ended, successful or not. */

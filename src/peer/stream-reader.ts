@@ -1,6 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
+import { readSocket } from '../base/socket-input.js';
 import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
@@ -256,7 +257,7 @@ function readStream(response: IncomingMessage, clock: Clock, take: (chunk: Buffe
   response.on('data', take);
   if (headers['transfer-encoding'] !== undefined || headers['content-length'] !== undefined) return;
   // By then the response has passed on what arrived together with the headers.
-  clock.setImmediate(() => socket.removeAllListeners('data').on('data', take));
+  clock.setImmediate(() => readSocket(socket.removeAllListeners('data'), take));
 }
 
 /**

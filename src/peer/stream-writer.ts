@@ -21,8 +21,8 @@ export const STREAM_NAMES = {
 const outputOf = (response: ServerResponse): Writable => response.socket ?? response;
 
 /**
- * Sends messages to one member over the stream that the member has opened. Messages that are passed in one
- * step are sent with one write. If the socket is full, messages wait in a limited queue; sending never
+ * Sends messages to one member over the stream that the member has opened. Messages that are passed
+ * together are sent with one write. If the socket is full, messages wait in a limited queue; sending never
  * blocks.
  */
 export class StreamWriter {
@@ -33,7 +33,6 @@ export class StreamWriter {
   #queue: Message[] = [];
   #response: ServerResponse | undefined;
   #encoder: StreamEncoder = new MessageStreamEncoder();
-  #isFlushScheduled = false;
   /** At the last keep-alive. */
   #wasFull = false;
   #isStopped = false;
@@ -65,25 +64,17 @@ export class StreamWriter {
     this.#encoder =
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
     response.setTimeout(0);
-    outputOf(response).on('drain', () => this.#flush());
+    outputOf(response).on('drain', () => this.flush());
     response.on('error', (error) => this.#lost(response, error.message));
     response.on('close', () => this.#lost(response, 'connection closed'));
     this.#status.activate();
     this.#log('info', 'established TCP streaming connection with remote peer');
   }
 
-  /** Queues `message`; returns false if too many are waiting. There must be an open stream. */
+  /** Queues `message` for {@link flush}; returns false if too many are waiting. There must be an open stream. */
   enqueue(message: Message): boolean {
     if (this.#queue.length >= this.#context.settings.streamQueueLength) return false;
     this.#queue.push(message);
-    if (!this.#isFlushScheduled) {
-      this.#isFlushScheduled = true;
-      // Runs when the current batch is complete, before the event loop continues.
-      queueMicrotask(() => {
-        this.#isFlushScheduled = false;
-        this.#flush();
-      });
-    }
     return true;
   }
 
@@ -96,10 +87,11 @@ export class StreamWriter {
     this.#log('info', 'stopped TCP streaming connection with remote peer');
   }
 
-  #flush(): void {
+  /** Writes the waiting messages, as far as the socket takes them. */
+  flush(): void {
     const response = this.#response;
     const queue = this.#queue;
-    if (response === undefined) return;
+    if (response === undefined || queue.length === 0) return;
     const output = outputOf(response);
     let count = 0;
     while (count < queue.length && !output.writableNeedDrain && output.writable) {
@@ -113,10 +105,10 @@ export class StreamWriter {
       output.write(frames.length === 1 ? frames[0] : Buffer.concat(frames, sizeBytes));
       this.#status.counters.sentBytes += sizeBytes;
     }
-    queue.splice(0, count);
+    this.#queue = count === queue.length ? [] : queue.slice(count);
   }
 
-  /** Call it three times within the reader's timeout, even while other messages are sent. */
+  /** Call it at least three times within the reader's timeout, even while other messages are sent. */
   keepAlive(): void {
     const response = this.#response;
     if (response === undefined) return;

@@ -98,6 +98,7 @@ export class PeerTransport {
         });
       }
     }
+    for (const peer of this.#peers.values()) peer.flush();
   }
 
   /** Sends a snapshot to a peer, and calls a handler with the result. */

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { readSocket } from '../../base/socket-input.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
 import { FloodGuard } from './flood-guard.js';
@@ -177,7 +178,7 @@ export class Connection implements Flushable {
     if (limits.idleTimeoutMs > 0) timers.schedule(this.#idleTimer, limits.idleTimeoutMs);
     this.#session.begin();
     this.flush();
-    socket.on('data', (bytes: Buffer) => {
+    readSocket(socket, (bytes) => {
       if (this.#firstReadsLeft <= 0 && this.#waitingReads === 0) this.#onData(bytes);
       else this.#onFirstData(bytes);
     });
