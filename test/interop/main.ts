@@ -46,8 +46,12 @@ const longLog =
       ]
     : [
         '--experimental-initial-corrupt-check',
-        '--experimental-compact-hash-check-enabled',
-        '--experimental-compact-hash-check-time=1s',
+        ...(minor >= 5
+          ? [
+              '--experimental-compact-hash-check-enabled',
+              '--experimental-compact-hash-check-time=1s',
+            ]
+          : []),
         '--experimental-corrupt-check-time=3s',
       ];
 /** Little of the log is kept, so that a newcomer needs a snapshot. */
