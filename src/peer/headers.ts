@@ -37,6 +37,15 @@ export const labelHeader = (label: TimelineLabel | undefined): Record<string, st
 export const labelIn = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
   parseLabel(headerText(headers, 'x-kvorum-timeline'));
 
+/**
+ * The request for a stream without chunks. A proxy may hold such a body back until its buffer is full, as nginx does.
+ * So the request is an option of the connection, which no proxy passes on (RFC 9110 §7.6.1).
+ */
+export const WITHOUT_CHUNKS = { Connection: 'close, kvorum-unchunked' } as const;
+
+export const asksForNoChunks = (headers: IncomingHttpHeaders): boolean =>
+  headers.connection === WITHOUT_CHUNKS.Connection && headers.via === undefined;
+
 /** The value of a header; empty if it is missing. `name` must be in lower case. */
 export function headerText(headers: IncomingHttpHeaders, name: string): string {
   const value = headers[name];

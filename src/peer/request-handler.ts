@@ -5,7 +5,14 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { refuse, refuseOtherMethods, sendError, sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
 import { FrameTooLargeError, FrameTruncatedError } from './errors.js';
-import { callOf, headerText, incompatibility, labelHeader, parseId } from './headers.js';
+import {
+  asksForNoChunks,
+  callOf,
+  headerText,
+  incompatibility,
+  labelHeader,
+  parseId,
+} from './headers.js';
 import { isWireType, messageFault } from './message-check.js';
 import { decodeMessage } from './message-decoder.js';
 import type { Peer } from './peer.js';
@@ -180,11 +187,13 @@ export class RequestHandler {
       deny(412, 'to field mismatch');
       return;
     }
-    // The stream has no chunks, and ends with the connection. So its messages can be written to the socket itself.
-    response.removeHeader('Transfer-Encoding');
+    // Without chunks, messages can be written to the socket itself. A response that waits behind another has none yet.
+    const socket = asksForNoChunks(request.headers) ? response.socket : null;
+    if (socket !== null) response.removeHeader('Transfer-Encoding');
+    // The end of the connection marks the end of the stream.
     response.writeHead(200, { Connection: 'close' });
     response.flushHeaders();
-    peer.attach(kind, response);
+    peer.attach(kind, { response, output: socket ?? response });
   }
 
   #setClusterId(response: ServerResponse): void {

@@ -6,7 +6,7 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
 import { FrameTruncatedError, PeerRequestError } from './errors.js';
-import { introduction, labelIn, supportsStreams } from './headers.js';
+import { introduction, labelIn, supportsStreams, WITHOUT_CHUNKS } from './headers.js';
 import { isLinkHeartbeat } from './link-heartbeat.js';
 import { isForwardable, messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
@@ -68,6 +68,7 @@ export class StreamReader {
         path: `/raft/stream/${this.#kind}/${formatNodeId(settings.memberId)}`,
         headers: {
           ...introduction(settings, handlers.label?.()),
+          ...WITHOUT_CHUNKS,
           'X-Raft-To': formatNodeId(this.#peerId),
         },
         reuseConnection: false,
@@ -119,9 +120,15 @@ export class StreamReader {
     );
     let isBroken = false;
     let silentChecks = 0;
+    let checkedMs = clock.nowMs();
+    const periodMs = settings.ioTimeoutMs / SILENCE_CHECKS;
     const stopChecks = clock.setInterval(() => {
-      if (++silentChecks > SILENCE_CHECKS) request.destroy(new PeerRequestError('i/o timeout'));
-    }, settings.ioTimeoutMs / SILENCE_CHECKS);
+      // Checks that a paused process has missed count too. Its streams are full of old messages, and answering
+      // them all would delay the new ones.
+      silentChecks += Math.max(1, Math.floor((clock.nowMs() - checkedMs) / periodMs));
+      checkedMs = clock.nowMs();
+      if (silentChecks > SILENCE_CHECKS) request.destroy(new PeerRequestError('i/o timeout'));
+    }, periodMs);
     request.setTimeout(0);
     readStream(response, clock, (chunk) => {
       if (this.#scope.isClosed || isBroken) return;

@@ -17,8 +17,12 @@ export const STREAM_NAMES = {
   [StreamKind.append]: 'stream MsgApp v2',
 } as const;
 
-/** Past Node's HTTP layer. Only a response that waits behind another one has no socket yet. */
-const outputOf = (response: ServerResponse): Writable => response.socket ?? response;
+/** A stream whose headers are sent. */
+export interface OpenStream {
+  readonly response: ServerResponse;
+  /** Takes the messages: the response, or its socket if it has no chunks. */
+  readonly output: Writable;
+}
 
 /**
  * Sends messages to one member over the stream that the member has opened. Messages that are passed
@@ -31,7 +35,7 @@ export class StreamWriter {
   readonly #peerId: NodeId;
   readonly #status: PeerStatus;
   #queue: Message[] = [];
-  #response: ServerResponse | undefined;
+  #stream: OpenStream | undefined;
   #encoder: StreamEncoder = new MessageStreamEncoder();
   /** At the last keep-alive. */
   #wasFull = false;
@@ -46,25 +50,26 @@ export class StreamWriter {
 
   /** Whether there is an open stream. */
   get isAttached(): boolean {
-    return this.#response !== undefined;
+    return this.#stream !== undefined;
   }
 
-  /** Uses `response`, whose headers are sent and announce no chunks, instead of an older stream. */
-  attach(response: ServerResponse): void {
+  /** Uses this stream instead of an older one. */
+  attach(stream: OpenStream): void {
+    const { response, output } = stream;
     if (this.#isStopped) {
       response.destroy();
       return;
     }
-    if (this.#response !== undefined) {
+    if (this.#stream !== undefined) {
       this.#log('warn', 'closed TCP streaming connection with remote peer');
-      this.#detach()?.destroy();
+      this.#detach()?.response.destroy();
     }
-    this.#response = response;
+    this.#stream = stream;
     this.#wasFull = false;
     this.#encoder =
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
     response.setTimeout(0);
-    outputOf(response).on('drain', () => this.flush());
+    output.on('drain', () => this.flush());
     response.on('error', (error) => this.#lost(response, error.message));
     response.on('close', () => this.#lost(response, 'connection closed'));
     this.#status.activate();
@@ -80,21 +85,25 @@ export class StreamWriter {
 
   stop(): void {
     this.#isStopped = true;
-    const response = this.#detach();
-    if (response === undefined) return;
-    if (outputOf(response).writableNeedDrain) response.destroy();
-    else response.setTimeout(this.#context.settings.ioTimeoutMs).end();
+    const stream = this.#detach();
+    if (stream === undefined) return;
+    if (stream.output.writableNeedDrain) stream.response.destroy();
+    else stream.response.setTimeout(this.#context.settings.ioTimeoutMs).end();
     this.#log('info', 'stopped TCP streaming connection with remote peer');
   }
 
   /** Writes the waiting messages, as far as the socket takes them. */
   flush(): void {
-    const response = this.#response;
+    const output = this.#stream?.output;
     const queue = this.#queue;
-    if (response === undefined || queue.length === 0) return;
-    const output = outputOf(response);
+    if (output === undefined || queue.length === 0) return;
     let count = 0;
-    while (count < queue.length && !output.writableNeedDrain && output.writable) {
+    while (
+      count < queue.length &&
+      !output.writableNeedDrain &&
+      !output.destroyed &&
+      output.writable
+    ) {
       const frames: Buffer[] = [];
       let sizeBytes = 0;
       while (count < queue.length && sizeBytes < WRITE_BYTES) {
@@ -110,23 +119,22 @@ export class StreamWriter {
 
   /** Call it at least three times within the reader's timeout, even while other messages are sent. */
   keepAlive(): void {
-    const response = this.#response;
-    if (response === undefined) return;
-    const output = outputOf(response);
-    // A full stream needs no keep-alive, but a time limit. The socket's own sees the progress within a large write.
-    // Each write would restart it, so it is set only while the stream is full.
+    if (this.#stream === undefined) return;
+    const { response, output } = this.#stream;
+    // A full stream needs no keep-alive, but a time limit. Each write would restart the socket's timer, so it is
+    // set only while the stream is full.
     if (output.writableNeedDrain !== this.#wasFull) {
       this.#wasFull = output.writableNeedDrain;
       response.setTimeout(this.#wasFull ? this.#context.settings.ioTimeoutMs : 0);
     }
-    if (this.#wasFull || !output.writable) return;
+    if (this.#wasFull || output.destroyed || !output.writable) return;
     const frame = this.#encoder.encode(LINK_HEARTBEAT);
     output.write(frame);
     this.#status.counters.sentBytes += frame.length;
   }
 
   #lost(response: ServerResponse, reason: string): void {
-    if (this.#response !== response) return;
+    if (this.#stream?.response !== response) return;
     this.#detach();
     response.destroy();
     this.#status.counters.sentFailures++;
@@ -135,12 +143,12 @@ export class StreamWriter {
   }
 
   /** Detaches the stream and reports to Raft that its waiting messages are lost. */
-  #detach(): ServerResponse | undefined {
-    const response = this.#response;
-    this.#response = undefined;
+  #detach(): OpenStream | undefined {
+    const stream = this.#stream;
+    this.#stream = undefined;
     this.#queue = [];
-    if (response !== undefined) this.#context.reports.unreachable(this.#peerId);
-    return response;
+    if (stream !== undefined) this.#context.reports.unreachable(this.#peerId);
+    return stream;
   }
 
   #log(level: 'info' | 'warn', message: string, fields: Record<string, unknown> = {}): void {

@@ -1,4 +1,4 @@
-/** Members whose peer URLs are reverse proxies. nginx parses each stream's response and frames its body anew. */
+/** Members whose peer URLs are reverse proxies. By default, nginx passes on chunks at once, but buffers a body without them. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -36,7 +36,7 @@ class Nginx {
     context.after(() => this.kill());
   }
 
-  /** `version` is that of HTTP between nginx and the members. */
+  /** `version` is that of HTTP between nginx and the members. 1.0 has no chunks, so it works only without buffering. */
   #configure(version: string): void {
     const servers = this.#routes.map(
       ({ proxyPort, peerPort }) => `server {
@@ -63,7 +63,7 @@ class Nginx {
       http {
         access_log off;
         ${paths.join('\n')}
-        proxy_buffering off;
+        proxy_buffering ${version === '1.0' ? 'off' : 'on'};
         proxy_http_version ${version};
         ${servers.join('\n')}
       }`,
@@ -113,7 +113,14 @@ async function startBehindNginx(context: TestContext, program: string, version: 
       '--election-timeout=2000',
     ];
     const dataDirectory = join(directory, name);
-    const member = new Member({ name, clientPort, peerPort, dataDirectory, flags });
+    const member = new Member({
+      name,
+      clientPort,
+      peerPort,
+      dataDirectory,
+      flags,
+      keptOutputLines: 10_000,
+    });
     context.after(async () => void (await member.kill()));
     return member;
   });

@@ -10,6 +10,8 @@ import { append, CLUSTER_ID, heartbeat, TestMember } from './support/test-member
 const LOCAL = 0xa00n;
 const PEER = 0xb00n;
 const LOST = 'lost TCP streaming connection with remote peer';
+const NO_CHUNKS = 'Connection: close, kvorum-unchunked\r\n';
+const PROBE = 'GET /raft/probing HTTP/1.1\r\nHost: a\r\n\r\n';
 const HEAD = 'HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\n';
 
 const frameOf = (commit: number): Buffer => encodeMessageFrame(heartbeat(PEER, LOCAL, commit));
@@ -35,7 +37,9 @@ async function readingMember(t: TestContext, options = {}) {
   const server = createServer({ noDelay: true }, (socket) => {
     sockets.push(socket.on('error', () => {}));
     socket.once('data', (head) => {
-      if (head.includes('/raft/stream/message/')) stream ??= socket;
+      if (!head.includes('/raft/stream/message/')) return;
+      assert.ok(head.includes(NO_CHUNKS));
+      stream ??= socket;
     });
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -80,6 +84,17 @@ for (const [form, { head, wrap }] of Object.entries(FORMS)) {
       assert.equal(member.received.length, 1);
     });
 
+    test('is given up after a pause of this process, with the old messages in it', async (t) => {
+      const { member, stream } = await readingMember(t, { ioTimeoutMs: 1000 });
+      stream.write(Buffer.concat([Buffer.from(head), wrap(frameOf(1))]));
+      await until(() => member.received.length === 1);
+      await new Promise(setImmediate);
+      stream.write(wrap(frameOf(2)));
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1300);
+      await until(() => errorsOf(member).length > 0);
+      assert.deepEqual([errorsOf(member), member.received.length], [['i/o timeout'], 1]);
+    });
+
     test('is given up when it falls silent', async (t) => {
       const { member, stream } = await readingMember(t, { ioTimeoutMs: 400 });
       stream.write(Buffer.concat([Buffer.from(head), wrap(frameOf(1))]));
@@ -89,43 +104,56 @@ for (const [form, { head, wrap }] of Object.entries(FORMS)) {
   });
 }
 
-/** A member, and a socket on which a made-up peer has asked for its message stream after `before`. */
-async function writingMember(t: TestContext, before: string, options = {}) {
+/** A member, and a socket on which a made-up peer has asked for its message stream after `before`, with `header`. */
+async function writingMember(t: TestContext, before: string, header: string, options = {}) {
   const member = await TestMember.start(LOCAL, t, options);
   member.transport.addPeer(PEER, ['http://127.0.0.1:1']);
   const socket = connect(member.port, '127.0.0.1').on('error', () => {});
   t.after(() => socket.destroy());
   socket.write(
-    `${before}GET /raft/stream/message/b00 HTTP/1.1\r\nHost: a\r\nX-Server-Version: 3.7.1\r\n` +
+    `${before}GET /raft/stream/message/b00 HTTP/1.1\r\nHost: a\r\n${header}X-Server-Version: 3.7.1\r\n` +
       `X-Min-Cluster-Version: 3.0.0\r\nX-Etcd-Cluster-ID: ${CLUSTER_ID.toString(16)}\r\nX-Raft-To: a00\r\n\r\n`,
   );
   await until(() => member.log.some((line) => line.fields['stream-writer-type'] !== undefined));
   return { member, socket };
 }
 
-describe('a stream that is written', { timeout: 30_000 }, () => {
-  const befores = { alone: '', 'behind a probe': 'GET /raft/probing HTTP/1.1\r\nHost: a\r\n\r\n' };
-  for (const [where, before] of Object.entries(befores)) {
-    test(`has nothing but messages after its headers, ${where}`, async (t) => {
-      const { member, socket } = await writingMember(t, before, { ioTimeoutMs: 600_000 });
+const REQUESTS = [
+  { name: 'a kvorum', before: '', header: NO_CHUNKS, hasChunks: false },
+  { name: 'an etcd or a proxy', before: '', header: '', hasChunks: true },
+  { name: 'a request behind another', before: PROBE, header: NO_CHUNKS, hasChunks: true },
+];
+
+for (const { name, before, header, hasChunks } of REQUESTS) {
+  describe(`a stream for ${name}`, { timeout: 30_000 }, () => {
+    const large = Buffer.alloc(1 << 20);
+    const appends = (length: number) =>
+      Array.from({ length }, (_, at) => append(LOCAL, PEER, at + 1, large));
+
+    test(`has all messages ${hasChunks ? 'in' : 'without'} chunks, also after it was full`, async (t) => {
+      const { member, socket } = await writingMember(t, before, header, { ioTimeoutMs: 600_000 });
+      const messages = appends(16);
+      const frames = messages.map(encodeMessageFrame);
+      const body = Buffer.concat(hasChunks ? frames.map(chunkOf) : frames);
       const chunks: Buffer[] = [];
-      socket.on('data', (chunk: Buffer) => chunks.push(chunk));
-      const messages = [heartbeat(LOCAL, PEER, 1), append(LOCAL, PEER, 1, Buffer.alloc(70_000))];
-      const body = Buffer.concat(messages.map(encodeMessageFrame));
       member.transport.send(messages);
-      await until(() => Buffer.concat(chunks).includes(body));
+      socket.on('data', (chunk: Buffer) => chunks.push(chunk));
+      await until(() => socket.bytesRead > body.length);
+      // A full stream would be cut off.
+      await new Promise(setImmediate);
       member.transport.removePeer(PEER);
       await once(socket, 'end');
       const all = Buffer.concat(chunks);
-      assert.ok(all.subarray(all.lastIndexOf('\r\n\r\n') + 4).equals(body));
+      const sent = all.subarray(all.indexOf('\r\n\r\n', all.indexOf('X-Server-Version')) + 4);
+      assert.ok(sent.subarray(0, body.length).equals(body));
+      assert.equal(sent.subarray(body.length).toString(), hasChunks ? '0\r\n\r\n' : '');
     });
-  }
 
-  test('is given up when nobody reads it', async (t) => {
-    const { member } = await writingMember(t, '', { ioTimeoutMs: 300 });
-    const large = Buffer.alloc(1 << 20);
-    member.transport.send(Array.from({ length: 64 }, (_, at) => append(LOCAL, PEER, at, large)));
-    await until(() => errorsOf(member).length > 0);
-    assert.equal(member.transport.statistics(PEER)?.isAttached, false);
+    test('is given up when nobody reads it', async (t) => {
+      const { member } = await writingMember(t, before, header, { ioTimeoutMs: 300 });
+      member.transport.send(appends(64));
+      await until(() => errorsOf(member).length > 0);
+      assert.equal(member.transport.statistics(PEER)?.isAttached, false);
+    });
   });
-});
+}

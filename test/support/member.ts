@@ -21,6 +21,8 @@ export interface MemberOptions {
   environment?: Readonly<Record<string, string>>;
   /** How long a start may take; default `PATIENCE_MS`. */
   readyTimeoutMs?: number;
+  /** How many lines {@link Member.output} has at most; default 200. */
+  keptOutputLines?: number;
 }
 
 /** The line by which etcd's own test suite knows that a member serves. */
@@ -47,6 +49,7 @@ export class Member {
   private readonly flags: readonly string[];
   private readonly environment: Readonly<Record<string, string>>;
   private readonly readyTimeoutMs: number;
+  private readonly keptOutputLines: number;
   private readonly outputLines: string[] = [];
   private child: ChildProcess | undefined;
   private exited: Promise<ExitStatus> = Promise.resolve({ code: null, signal: null });
@@ -63,6 +66,7 @@ export class Member {
     this.peerPort = options.peerPort;
     this.flags = options.flags ?? [];
     this.environment = options.environment ?? {};
+    this.keptOutputLines = options.keptOutputLines ?? KEPT_OUTPUT_LINES;
     this.readyTimeoutMs = options.readyTimeoutMs ?? PATIENCE_MS;
   }
 
@@ -168,7 +172,7 @@ export class Member {
       }, this.readyTimeoutMs);
       const onLine = (line: string): void => {
         this.outputLines.push(line);
-        if (this.outputLines.length > KEPT_OUTPUT_LINES) this.outputLines.shift();
+        if (this.outputLines.length > this.keptOutputLines) this.outputLines.shift();
         if (!line.includes(READY_LINE)) return;
         clearTimeout(timer);
         resolve();

@@ -158,13 +158,13 @@ export class TimerWheel {
       }
     }
     this.#currentTick = Math.max(target, this.#currentTick);
+    if (this.#count === 0) this.close();
+    else if (!this.#skipsPauses) this.#wakeAt(this.#nextUsedTick());
     // An earlier callback may have cancelled or rescheduled this entry; then it is no longer marked.
     for (const entry of expired) {
       if (entry.timerSlot !== EXPIRED) continue;
       entry.timerSlot = TIMER_IDLE;
       entry.onTimer();
     }
-    if (this.#count === 0) this.close();
-    else if (!this.#skipsPauses) this.#wakeAt(this.#nextUsedTick());
   }
 }
