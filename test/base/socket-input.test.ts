@@ -60,14 +60,17 @@ for (const [name, read] of Object.entries(READERS)) {
   });
 }
 
-test('input of a flowing socket skips the stream', async (t) => {
+test('input of a flowing socket skips the stream, unless somebody else listens', async (t) => {
   const { sender, receiver } = await socketPair(t);
+  const push = t.mock.method(receiver, 'push');
   let text = '';
   readSocket(receiver, (bytes) => {
     text += bytes;
   });
-  receiver.on('data', () => assert.fail('the stream has seen it'));
-  sender.end('abc');
-  await once(receiver, 'end');
-  assert.equal(text, 'abc');
+  sender.write('a');
+  await until(() => text === 'a');
+  assert.equal(push.mock.callCount(), 0);
+  sender.write('b');
+  assert.equal(String(await once(receiver, 'data')), 'b');
+  assert.equal(text, 'ab');
 });
