@@ -17,8 +17,8 @@ export interface CommitHoldDependencies {
 
 /**
  * Sends commit indexes together with the entries of the next write. Normally, a leader reports each commit to
- * its followers at once, with an append without entries, and each follower answers it. With a client that
- * writes one key after the other, these are nearly half of all messages. So while writes follow each other
+ * its followers at once, with an append without entries. With a client that writes one key after the other,
+ * these are a third of all messages, and more if the followers answer them, as etcd does. So while writes follow each other
  * closely, such an append is held for a moment. It is dropped if an append with entries follows, which
  * contains the same information. (Raft tolerates lost messages, and the later append has at least the same
  * commit index.)
