@@ -324,6 +324,22 @@ test('members that have skipped the record get the same id, whoever leads', asyn
   );
 });
 
+test('a leader commits its record again for one follower that has skipped it', async () => {
+  const cluster = await serving();
+  await cluster.run(1000);
+  const leader = cluster.machines.find(({ server }) => server?.isLeader) ?? assert.fail();
+  const follower = cluster.machines.find((machine) => machine !== leader) ?? assert.fail();
+  const term = leader.server?.term;
+  follower.server?.cluster.setTimeline(undefined);
+  await cluster.put('skipped');
+  await cluster.run(1000);
+  await cluster.settle(follower.stop());
+  await start(cluster, follower);
+  await cluster.run(10_000);
+  assert.deepEqual(timelineAt(follower), timelineAt(leader));
+  assert.equal(leader.server?.term, term);
+});
+
 test('a cluster without a record gets one, and a member that has slept through that catches up', async () => {
   const cluster = await serving({ server: SHORT_LOG });
   const { a, b, c } = cluster;
