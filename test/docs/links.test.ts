@@ -69,3 +69,12 @@ test('the README or the architecture page leads to every page of the manual', ()
     [],
   );
 });
+
+test('the manual names a version of kvorum by its number, which a reader can look up', () => {
+  const vague = /\b(?:earlier|older|previous|this)\s+(?:kvorum|version|release|build)s?\b/gi;
+  const manual = pages.filter((page) => /^(?:README|bench|deploy|docs)\b/.test(page));
+  assert.deepEqual(
+    manual.flatMap((page) => (read(page).match(vague) ?? []).map((words) => `${page}: ${words}`)),
+    [],
+  );
+});
