@@ -10,6 +10,7 @@ const KINDS = ['bootstrap', 'restore', 'force', 'move', 'upgrade'] as const;
 /** A member that has slept through more forks than this is taken for one of another timeline. */
 const MAX_ANCESTORS = 16;
 const ID = /^[0-9a-f]{32}$/;
+const LABEL = /^id=([0-9a-f]{32}|); token=([0-9a-f]{16}|)(?:; run=([0-9a-f]{16}))?(?:;|$)/;
 
 export interface Timeline {
   /** Random. Empty from the fork until a leader has committed one. */
@@ -21,7 +22,7 @@ export interface Timeline {
   readonly continued: number;
   /** The last entry that it shares with its parent; 0 if it has a log of its own. */
   readonly forkIndex: number;
-  /** When its data was restored, which may be long before it has a leader; otherwise `unixMs`. */
+  /** Only 0.3.0 reads it, and may stop if its last write is older. So it is 0 for a restore, and otherwise `unixMs`. */
   readonly forkUnixMs: number;
   /** The `--initial-cluster-token` of its cluster; empty if that is not known. */
   readonly token: string;
@@ -79,6 +80,8 @@ export interface TimelineLabel {
   readonly id: string;
   /** See {@link tokenDigest}; empty if the token is not known. */
   readonly token: string;
+  /** Random, and new at each start of the member. Only Raft's requests have it, from 0.4.0 on. */
+  readonly run?: string;
 }
 
 /** A token may be any text, so headers carry its hash. */
@@ -90,10 +93,11 @@ export const labelOf = (timeline: Timeline | undefined): TimelineLabel => ({
   token: tokenDigest(timeline?.token ?? ''),
 });
 
-export const formatLabel = ({ id, token }: TimelineLabel): string => `id=${id}; token=${token}`;
+export const formatLabel = ({ id, token, run }: TimelineLabel): string =>
+  `id=${id}; token=${token}${run ? `; run=${run}` : ''}`;
 
 /** Undefined for any other text, such as the missing header of an etcd or an earlier kvorum. */
 export function parseLabel(text: string): TimelineLabel | undefined {
-  const [, id, token = ''] = /^id=([0-9a-f]{32}|); token=([0-9a-f]{16}|)(?:;|$)/.exec(text) ?? [];
-  return id === undefined ? undefined : { id, token };
+  const [, id, token = '', run] = LABEL.exec(text) ?? [];
+  return id === undefined ? undefined : { id, token, ...(run && { run }) };
 }

@@ -28,7 +28,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server, configured),
-    standing: (question) => server.timelineGuard.answer(question),
+    standing: (question) => server.standingAnswers.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),
     donor: server.donor,
@@ -48,7 +48,7 @@ function factsOf(server: GuardedServer, configured: ConfiguredFacts): MemberFact
   return {
     version: KVORUM_VERSION,
     id: server.memberId,
-    standing: server.timelineGuard.standing,
+    standing: server.standingAnswers.standing,
     hasHadLeader: server.hasHadLeader,
     leader: server.leaderId,
     followers: server.followers ?? null,

@@ -102,7 +102,7 @@ export function positionOf(server: GuardedServer, found: Found): Position {
   const present = cluster.votingMembers().filter(({ id }) => reached.has(id)).length;
   const isLeaderless = leaderId === 0n || hasLostLeader(server);
   const mayLackQuorum = isLeaderless || (!server.isLeader && present < cluster.quorumSize());
-  const { heldBackBy } = server.timelineGuard;
+  const heldBackBy = server.campaignHold.lacked?.memberId;
   const isSurvivor = server.hasHadLeader && mayLackQuorum;
   return {
     clusterId: formatId(server.clusterId),
@@ -128,8 +128,8 @@ function hasLostLeader({ isLearner, raft, scope, options }: GuardedServer): bool
   return isLearner && silentMs > 2 * options.electionTicks * options.tickMs;
 }
 
-function heldBackText({ timelineGuard: { heldBackBy }, cluster }: GuardedServer): string {
-  const member = heldBackBy === undefined ? undefined : cluster.member(heldBackBy);
+function heldBackText({ campaignHold: { lacked }, cluster }: GuardedServer): string {
+  const member = lacked && cluster.member(lacked.memberId);
   return member ? `it lacks entries that ${placeOf(member, true)} has committed` : '';
 }
 

@@ -53,20 +53,19 @@ export interface HistoryReport {
   readonly restoredRevision: number;
   /** The URLs that it advertises. A cached DNS answer may have led to another member. */
   readonly peerUrls: readonly string[];
-  /** Whether it has a leader, or has had one since its start. */
+  /** Whether it has a leader, or has had one. */
   readonly leader: (typeof LEADER_STATES)[number];
   /** If it is the leader itself: its term, and the index of its last entry. */
   readonly leads?: CommittedEntry;
   readonly hasRemovedAsker: boolean;
   /** Its applied index, if the asking member has not served up to that index; otherwise 0. */
   readonly askerUnusedIndex: number;
-  /** Its clock, and by that clock the last write of a client in its log. 0 from an earlier kvorum. */
-  readonly unixMs: number;
-  readonly lastWriteUnixMs: number;
-  /** The ids of the timelines that its own has been in use beside. */
-  readonly outlasted: readonly string[];
+  /** Its clock, for a removed asker: 0.3.0 obeys a forced start only if it can tell when that was. */
+  readonly unixMs?: number;
   /** It does not campaign, because another member has committed entries that it lacks. */
   readonly isHeldBack: boolean;
+  /** `kvorum resize` has asked for more members than it was started with. */
+  readonly isGrown?: boolean;
 }
 
 /** What a member with data adds to the question. It is sent in headers, which other versions ignore. */
@@ -147,10 +146,8 @@ function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
     ...(fields.has('leads') && { leads: decodeEntry(fields.get('leads')) }),
     askerUnusedIndex: integerField(fields, 'askerUnusedIndex'),
     hasRemovedAsker: fields.get('hasRemovedAsker') === true,
-    unixMs: integerField(fields, 'unixMs'),
-    lastWriteUnixMs: integerField(fields, 'lastWriteUnixMs'),
-    outlasted: stringList(fields.get('outlasted')),
     isHeldBack: fields.get('isHeldBack') === true,
+    isGrown: fields.get('isGrown') === true,
   };
 }
 

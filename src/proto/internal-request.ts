@@ -230,18 +230,3 @@ export function requestAfterHeader(data: Uint8Array): InternalRequest | undefine
     throw error;
   }
 }
-
-/** Members revoke leases, compact and raise alarms by themselves, so those requests do not count. */
-const CLIENT_WRITES: ReadonlySet<number | undefined> = new Set([
-  ...[RequestKind.put, RequestKind.deleteRange, RequestKind.txn, RequestKind.leaseGrant],
-  ...[RequestKind.authEnable, RequestKind.authDisable, RequestKind.authUserChangePassword],
-  ...[RequestKind.authUserAdd, RequestKind.authUserGrantRole, RequestKind.authUserRevokeRole],
-  ...[RequestKind.authUserDelete, RequestKind.authRoleAdd, RequestKind.authRoleDelete],
-  ...[RequestKind.authRoleGrantPermission, RequestKind.authRoleRevokePermission],
-]);
-
-/** Whether the data of a log entry is a client's change of keys, leases or users. */
-export function isClientWrite(data: Uint8Array): boolean {
-  const first = data[0] ?? 0;
-  return CLIENT_WRITES.has(first < 0x80 ? first >>> 3 : requestAfterHeader(data)?.kind);
-}

@@ -55,6 +55,9 @@ export interface MessageGuard {
   readonly others: readonly NodeId[];
   /** Brings {@link isOther} up to date, as far as that member answers. */
   identify(id: NodeId): Promise<void>;
+}
+
+export interface RemovalListener {
   /** This member reports that the local one was removed from the cluster. */
   removedBy(id: NodeId): void;
 }
@@ -73,6 +76,7 @@ export class PeerLink {
   readonly receivedSnapshots: SnapshotTraffic;
   #takesPart = false;
   #guard: MessageGuard | undefined;
+  #removals: RemovalListener | undefined;
 
   constructor(options: PeerLinkOptions, dependencies: PeerLinkDependencies) {
     const { scope, logger, network, cluster, driver, leaderLoss } = dependencies;
@@ -96,7 +100,7 @@ export class PeerLink {
         // Ignore this report: the code that opens and sends the snapshot reports the result to Raft, once.
         reportSnapshot() {},
         connectionRefused: (id) => leaderLoss.refused(id),
-        removedFromCluster: (id) => this.#guard?.removedBy(id),
+        removedFromCluster: (id) => this.#removals?.removedBy(id),
       },
     });
     this.#commitHold = new CommitHold({ clock: scope, transport: this.#transport });
@@ -116,7 +120,8 @@ export class PeerLink {
   }
 
   /** Call it before {@link start}. */
-  attach(guard: MessageGuard): void {
+  attach(guard: MessageGuard, removals: RemovalListener): void {
+    this.#removals = removals;
     this.#guard = guard;
   }
 

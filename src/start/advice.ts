@@ -43,7 +43,7 @@ export async function adviceFor(
       `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
     replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
     return: `to bring it back while the others have a quorum, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
-    unmark: `if the members that have removed it are lost or stopped for good, run: ${shellLine('rm', layout.removedMark)}`,
+    unmark: keepRemovedAdvice(options),
     'keep-outdated': outdatedAdvice(options, unixMs, true),
     force:
       'if the quorum is lost for good, run "kvorum status --cluster" beside a member that has data, ' +
@@ -235,6 +235,11 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
     return `replace this member and start it again: ${setAside(options, situation)}`;
   return joinAdvice('replace', options, `${setAside(options, situation)} && `);
 }
+
+/** Advice for a member that knows of its removal only from others, as after their forced start. */
+export const keepRemovedAdvice = ({ dataDir }: AdviceOptions): string =>
+  'to keep the data of this side instead, on each of its members, once those that have removed it ' +
+  `are lost or stopped for good, run: ${shellLine('rm', layoutOf(dataDir).removedMark)}`;
 
 /**
  * Advice for a member whose cluster continues on another timeline. `isMarked`: it has stored that,

@@ -3,26 +3,34 @@
  * Its data need not show the removal, and a cluster that was restored since has no record of it.
  */
 import type { Scope } from '../base/scope.js';
-import type { ClusterQueries } from '../peer/index.js';
+import { descendsFrom } from '../base/timeline.js';
+import type { ClusterQueries, ListedMember } from '../peer/index.js';
 import { clusterIdOf, type InitialClusterOptions } from '../server/state/initial-cluster.js';
-import { identify } from './identity.js';
+import { type Identified, identify } from './identity.js';
 import type { OwnData } from './landmarks.js';
+import { timelineOf } from './own-timeline.js';
 import { hasHadLeader } from './raft-log.js';
-import type { TimelineFile } from './timeline-file.js';
-import { otherSideOf } from './timeline-judge.js';
+import { isRemovedBy } from './stop-reasons.js';
 
 /** Members that start at the same time need this long before they answer each other. */
 const PATIENCE_MS = 3000;
 
+interface Dependencies {
+  readonly options: InitialClusterOptions;
+  readonly queries: ClusterQueries;
+  readonly scope: Scope;
+}
+
 /**
  * Checks whether a quorum of this member's cluster runs without this data: without its id, or on
  * another timeline. If so, returns that cluster's revision. Returns undefined if nobody confirms it
- * in time or, with `trustsFirstAnswer`, as soon as any member lists this one.
+ * in time or, for a member that is `starting`, as soon as any member lists it. One that is
+ * `excluded` has already stored that it must not run.
  */
 export function findClusterWithout(
-  data: OwnData & { readonly timelineFile: TimelineFile },
-  options: InitialClusterOptions & { readonly trustsFirstAnswer: boolean },
-  { queries, scope }: { readonly queries: ClusterQueries; readonly scope: Scope },
+  data: OwnData,
+  stage: 'excluded' | 'starting' | 'running',
+  { options, queries, scope }: Dependencies,
 ): Promise<number | undefined> {
   return new Promise((resolve) => {
     const cancel = scope.setTimeout(() => resolve(undefined), PATIENCE_MS);
@@ -31,21 +39,15 @@ export function findClusterWithout(
       resolve(revision);
     };
     const isWithout = async (url: string): Promise<boolean> => {
-      const askedUnixMs = scope.unixMs();
-      const { relation, standing } = await identify(url, data, queries);
-      if (relation === 'other-timeline') {
-        // Data that clients have written since that timeline began is never given up for it.
-        const answer = { relation, standing, askedUnixMs, answeredUnixMs: scope.unixMs() };
-        const { timeline, beganUnixMs } = otherSideOf(answer, { peerUrls: [url] });
-        const { lastWriteUnixMs, outlasted } = data.timelineFile;
-        if (!timeline || !hasHadLeader(data.log)) return true;
-        return lastWriteUnixMs < beganUnixMs && !outlasted.includes(timeline.id);
-      }
+      const answer = await identify(url, data, queries);
+      const { relation, standing } = answer;
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
       const { members } = await queries.members(url);
+      if (relation === 'other-timeline')
+        return stage === 'excluded' || isLeftBehind(data, answer, members, options);
       const isListed = members.some(({ id }) => id === data.log.memberId);
-      if (isListed && options.trustsFirstAnswer) end();
+      if (isListed && stage === 'starting') end();
       return !isListed && standing.clusterId === clusterIdOf(options);
     };
     const ask = async (url: string): Promise<void> => {
@@ -59,4 +61,22 @@ export function findClusterWithout(
     const others = options.initialMembers.filter(({ name }) => name !== options.name);
     void Promise.allSettled(others.flatMap(({ peerUrls }) => peerUrls).map(ask)).then(() => end());
   });
+}
+
+/**
+ * Whether another timeline has taken this member's place: it has half of the members, so this side
+ * can have no majority, or the operator has told it to grow.
+ */
+function isLeftBehind(
+  data: OwnData,
+  answer: Identified,
+  theirMembers: readonly ListedMember[],
+  { initialMembers }: InitialClusterOptions,
+): boolean {
+  if (!hasHadLeader(data.log) || isRemovedBy(answer, data)) return true;
+  const [own, theirId] = [timelineOf(data), answer.standing.timeline?.id];
+  // They run on older disks than this one.
+  if (theirId && (theirId === own?.id || descendsFrom(own, theirId))) return false;
+  const started = theirMembers.filter(({ clientUrls }) => clientUrls.length > 0);
+  return 2 * started.length >= initialMembers.length || answer.standing.history?.isGrown === true;
 }

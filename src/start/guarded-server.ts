@@ -2,25 +2,29 @@ import { asError } from '../base/errors.js';
 import { DataDirectoryError } from '../server/errors.js';
 import type { ServerDependencies, ServerOptions } from '../server/options.js';
 import { KvorumServer } from '../server/server.js';
-import { outdatedAdvice } from './advice.js';
+import { keepRemovedAdvice, outdatedAdvice } from './advice.js';
 import { BootstrapGate } from './bootstrap-gate.js';
+import { CampaignHold } from './campaign-hold.js';
 import { unusedForceToken } from './force-token.js';
 import { findClusterWithout } from './former-member.js';
 import { rememberCluster } from './known-cluster.js';
 import { type OpenedMember, openMemberData } from './open-member.js';
+import { ASK_INTERVAL_MS, PeerTimelines } from './peer-timelines.js';
 import { hasHadLeader } from './raft-log.js';
+import { StandingAnswers } from './standing-answers.js';
+import { StopReasons } from './stop-reasons.js';
 import { TimelineGuard } from './timeline-guard.js';
 import { TimelineKeeper } from './timeline-keeper.js';
-
-const ASK_IF_REMOVED_MS = 1000;
 
 /**
  * A member with the checks that keep it out of the wrong cluster. They need the peer port, so they run
  * after its data is open: before Raft starts, and beside it.
  */
 export class GuardedServer extends KvorumServer {
-  /** Knows which members are on this member's timeline, and answers their questions about it. */
   readonly timelineGuard: TimelineGuard;
+  readonly campaignHold: CampaignHold;
+  readonly standingAnswers: StandingAnswers;
+  readonly #stops: StopReasons;
   readonly #timelineKeeper: TimelineKeeper;
   readonly #opened: OpenedMember;
   #gate: BootstrapGate | undefined;
@@ -56,26 +60,27 @@ export class GuardedServer extends KvorumServer {
     const { scope, logger, queries, publisher } = this;
     const { driver, peers, diskLog } = this.raft;
     const own = { log: data.log, state: data.state, diskLog };
-    const tools = {
-      scope,
-      logger,
-      queries,
-      driver,
-      peers,
-      random: dependencies.random,
-      file: data.timelineFile,
-    };
-    this.#opened = data;
-    this.timelineGuard = new TimelineGuard(options, own, {
-      ...tools,
-      exclude: (reason) => this.#exclude(reason),
+    const known = new PeerTimelines(own, options.electionTicks * options.tickMs, {
+      ...{ scope, logger, queries, peers },
+      answered(peer, answer) {
+        guard.answered(peer, answer);
+        stops.checkRemoval(peer);
+      },
     });
-    const { known } = this.timelineGuard;
-    this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, known, publisher });
-    peers.attach(this.timelineGuard);
+    const tools = { scope, logger, driver, peers, known, random: dependencies.random };
+    const stops = new StopReasons(options, own, { ...tools, stop: (text) => this.#exclude(text) });
+    const hold = new CampaignHold(own, tools);
+    const guard = new TimelineGuard(own, { ...tools, hold, stops });
+    this.#opened = data;
+    this.#stops = stops;
+    this.campaignHold = hold;
+    this.timelineGuard = guard;
+    this.standingAnswers = new StandingAnswers(options, own, { ...tools, guard, hold });
+    this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, publisher });
+    peers.attach(guard, stops);
     this.hooks = {
       tookOver: () => this.#timelineKeeper.tookOver(),
-      stopping: () => data.timelineFile.save(driver.lastWriteUnixMs),
+      stopping: () => data.timelineFile.save(),
     };
   }
 
@@ -88,9 +93,10 @@ export class GuardedServer extends KvorumServer {
   async start(): Promise<void> {
     const { options, scope, raft } = this;
     // 1. Find out who is on another timeline. Until then, this member does not campaign.
-    const identified = this.timelineGuard.start();
+    const identified = this.campaignHold.start(options);
     scope.spawn(identified);
-    scope.setInterval(() => this.#timelineKeeper.check(), options.tickMs);
+    scope.setInterval(() => this.#checkTimeline(), options.tickMs);
+    scope.every(ASK_INTERVAL_MS, () => this.timelineGuard.askAgain());
     // 2. Check the data and the witness. The corruption check may wait for a silent member, so dial the
     //    others before it: one that has lost its data learns from our calls that its cluster exists.
     if (options.initialCorruptCheck) raft.peers.setPeers(this.cluster.members());
@@ -131,16 +137,25 @@ export class GuardedServer extends KvorumServer {
     return { term: storage.term(index) ?? 0, index, occasion };
   }
 
-  /** While there is no leader, asks every second whether this member was removed. */
+  #checkTimeline(): void {
+    for (const peer of this.timelineGuard.known.all) {
+      this.timelineGuard.checkConnection(peer);
+      // At its answer, the store may still have lacked the member.
+      if (peer.isOther) this.#stops.checkRemoval(peer);
+    }
+    this.campaignHold.check();
+    this.#timelineKeeper.check();
+    void this.#opened.timelineFile.save();
+  }
+
+  /** Until there is a leader, asks every second whether this numbered member was removed. */
   #stopIfRemoved(): void {
-    const options = { ...this.options, trustsFirstAnswer: false };
     this.scope.setTimeout(async () => {
       if (this.hasRecentLeader) return;
-      await this.#opened.timelineFile.save(this.raft.driver.lastWriteUnixMs);
-      if ((await findClusterWithout(this.#opened, options, this)) === undefined)
+      if ((await findClusterWithout(this.#opened, 'running', this)) === undefined)
         this.#stopIfRemoved();
       else this.stopAsRemoved(0);
-    }, ASK_IF_REMOVED_MS);
+    }, ASK_INTERVAL_MS);
   }
 
   async #bootstrap(): Promise<void> {
@@ -165,7 +180,10 @@ export class GuardedServer extends KvorumServer {
   }
 
   #exclude(reason: string | undefined): void {
+    if (this.exclusion !== undefined || this.scope.isClosed) return;
     if (reason === undefined) {
+      const advice = keepRemovedAdvice(this.options);
+      this.logger.warn('another member has removed this one, whose data stays', { advice });
       this.stopAsRemoved(0);
       return;
     }

@@ -164,10 +164,10 @@ function haveDiverged(own: Position, { landmarks = [], history }: Standing): boo
 function areOfTwoRestores(own: Position, { history, stage, timeline }: Standing): boolean {
   if (history === undefined) return false;
   const [ours, theirs] = [own.restoredRevision, history.restoredRevision];
-  if (ours > 0 && theirs > 0 && ours !== theirs) return true;
+  if (ours > 0 && theirs > 0) return ours !== theirs;
   if (theirs > 0 && own.timeline?.kind === 'bootstrap') return true;
   if (ours === 0) return false;
-  // We have had no leader, so we have never served in the cluster that our restore has begun.
+  // They know of no restore, and we have served there: it is the cluster that our snapshot is from.
   const hasServedThere = stage === 'running' && history.askerUnusedIndex === 0;
   return timeline?.kind === 'bootstrap' || (!own.hasHadLeader && hasServedThere);
 }

@@ -36,7 +36,6 @@ import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
-import { TimelineFile } from './timeline-file.js';
 
 export interface OpenBackend {
   readonly backend: Backend;
@@ -57,7 +56,6 @@ export type Inspected =
   | (WholeDirectory &
       OpenFiles & {
         readonly otherVoters: readonly MemberAddress[];
-        readonly timelineFile: TimelineFile;
         /** It is restored, and has had no leader since. */
         readonly isRestored: boolean;
       })
@@ -194,7 +192,6 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       log,
       state,
       isRestored: !['', EMPTY_ORIGIN].includes(log.origin),
-      timelineFile: await TimelineFile.open({ log, state }, start),
       isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
       hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
       outdatedBy: exclusion || undefined,

@@ -124,7 +124,8 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       disk,
       logger: logger.child('server/migration'),
     });
-    const timelineFile = await TimelineFile.open(files, start);
+    const timelineFile = new TimelineFile(files, start);
+    await timelineFile.save();
     files.passOnFailures();
     if (repairs !== undefined) {
       repairs.isUnderWay = false;

@@ -5,7 +5,12 @@ import { RESTORE_KEY } from '../server/state/state.js';
 import { timelineOfEntry } from '../server/state/timeline-entry.js';
 import { Bucket } from '../storage/backend/index.js';
 import { committedIndexOf, type OwnData } from './landmarks.js';
+import { hasHadLeader } from './raft-log.js';
 import { jumpToTerm, restoredTerm } from './term-jump.js';
+
+/** A member without data has no timeline yet, so it accepts any. */
+export const hasData = ({ log, state }: OwnData): boolean =>
+  hasHadLeader(log) || state.cluster.restoredRevision > 0;
 
 /** The records in the entries after `index`, up to `last`. */
 function recordsAfter({ log: { storage } }: OwnData, index: number, last: number): Timeline[] {

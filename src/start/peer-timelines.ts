@@ -4,6 +4,7 @@ import { labelOf, type TimelineLabel } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
 import type { ClusterQueries } from '../peer/index.js';
 import type { NodeId } from '../raft/index.js';
+import type { PeerLink } from '../server/peer-link.js';
 import { appliedPosition } from '../server/raft-node.js';
 import type { MemberAddress } from '../server/state/log-membership.js';
 import { votersOf } from './force-new-cluster.js';
@@ -13,12 +14,8 @@ import type { OwnData } from './landmarks.js';
 /** Anybody can claim to be a member, so only so many that are not listed are remembered, and only so long. */
 const MAX_PEERS = 128;
 const FORGET_MS = 10_000;
-
-export interface Answer extends Identified {
-  /** This member's clock before it asked, and after the answer. */
-  readonly askedUnixMs: number;
-  readonly answeredUnixMs: number;
-}
+/** How often peers are asked while there is no leader, or while they are in doubt. */
+export const ASK_INTERVAL_MS = 1000;
 
 /** A member of this cluster, or a stranger that has contacted this one. */
 export interface KnownPeer {
@@ -29,9 +26,11 @@ export interface KnownPeer {
   peerUrls: readonly string[];
   heardMs: number;
   /** Its last answer; undefined if it is silent. */
-  answer?: Answer | undefined;
+  answer?: Identified | undefined;
   /** It is on another timeline. Only a new answer changes that; silence does not. */
   isOther: boolean;
+  /** Since its last answer, it has refused a request as that of a removed member. */
+  claimsRemoval?: boolean;
   asking?: Promise<void> | undefined;
 }
 
@@ -39,8 +38,9 @@ export interface PeerTimelinesDependencies {
   readonly scope: Scope;
   readonly logger: Logger;
   readonly queries: Pick<ClusterQueries, 'standing' | 'members'>;
+  readonly peers: Pick<PeerLink, 'reconnect'>;
   /** Called after each answer. */
-  readonly answered: (peer: KnownPeer, answer: Answer, wasOther: boolean) => void;
+  readonly answered: (peer: KnownPeer, answer: Identified) => void;
 }
 
 /** Asks other members for their timelines, and keeps what they have said. */
@@ -119,6 +119,7 @@ export class PeerTimelines {
   askAll(peers: readonly KnownPeer[]): Promise<void> {
     const { scope } = this.#dependencies;
     if (peers.length === 0) return Promise.resolve();
+    for (const peer of peers) peer.asking ??= this.#ask(peer);
     return new Promise((resolve) => {
       const end = (): void => {
         cancel();
@@ -127,26 +128,35 @@ export class PeerTimelines {
       };
       const cancel = scope.setTimeout(end, this.#patienceMs);
       const forget = scope.onClose(resolve);
-      void Promise.all(peers.map((peer) => this.#ask(peer))).then(end);
+      void Promise.all(peers.map(({ asking }) => asking)).then(end);
     });
+  }
+
+  /** Does not wait for an earlier question, which may hang on a lost connection. Undefined if the peer is silent. */
+  async askAnew(peer: KnownPeer): Promise<Identified | undefined> {
+    peer.asking = this.#ask(peer);
+    const before = peer.answer;
+    await this.askAll([peer]);
+    return peer.answer === before ? undefined : peer.answer;
   }
 
   #ask(peer: KnownPeer): Promise<void> {
     const { queries, scope } = this.#dependencies;
-    const askedUnixMs = scope.unixMs();
     const ask = (url: string): Promise<Identified> => identify(url, this.#data, queries, peer.id);
-    peer.asking ??= Promise.any(this.urlsOf(peer).map(ask))
+    const asking: Promise<void> = Promise.any(this.urlsOf(peer).map(ask))
       .catch(() => undefined)
       .then((identified) => {
-        peer.asking = undefined;
-        peer.answer = identified && { ...identified, askedUnixMs, answeredUnixMs: scope.unixMs() };
+        if (peer.asking === asking) peer.asking = undefined;
+        // The answer to an earlier question counts only until the last one has ended.
+        else if (identified === undefined || peer.asking === undefined) return;
+        peer.answer = identified;
         if (peer.answer !== undefined && !scope.isClosed) this.#learn(peer, peer.answer);
       });
-    return peer.asking;
+    return asking;
   }
 
-  #learn(peer: KnownPeer, answer: Answer): void {
-    const { logger, answered } = this.#dependencies;
+  #learn(peer: KnownPeer, answer: Identified): void {
+    const { logger, peers, answered } = this.#dependencies;
     const wasOther = peer.isOther;
     const { relation, standing } = answer;
     // The headers of a stream are as old as the stream.
@@ -164,7 +174,11 @@ export class PeerTimelines {
         'remote-timeline': standing.timeline?.id,
       });
     }
-    answered(peer, answer, wasOther);
+    // A claim of our removal has closed the streams to it.
+    const member = wasOther && !peer.isOther && this.member(peer.id);
+    if (member) peers.reconnect(member);
+    answered(peer, answer);
+    peer.claimsRemoval = false;
   }
 }
 

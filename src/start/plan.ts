@@ -330,9 +330,12 @@ function planWithData(
     return { ...refusal, forceRefusal: isOvertaken || successor ? 'overtaken' : 'beside-quorum' };
   }
   const reason = `${lives}: --force-new-cluster-once has no effect`;
-  // Beside a successor, the running member stores the token with its removal.
-  const forceRefusal = isOvertaken && !successor ? 'overtaken' : undefined;
-  return { kind: 'restart', reason, isAlarming: true, ...(forceRefusal && { forceRefusal }) };
+  return {
+    kind: 'restart',
+    reason,
+    isAlarming: true,
+    ...(isOvertaken && { forceRefusal: 'overtaken' }),
+  };
 }
 
 /** Tries the sources of a repair, the cheapest first. */

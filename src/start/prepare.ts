@@ -65,8 +65,6 @@ export async function prepare(
   const { cluster, store } = directory.state;
   if (directory.isRestored) await beginRestoredTimeline(directory, store.revision > EMPTY_REVISION);
   else dropInheritedTimeline(directory);
-  // The steps below write to the WAL, whose time shows the last write of a client until then.
-  await directory.timelineFile.save();
   if (plan.kind === 'force' || !(plan.forceRefusal ?? directory.forceRefusal))
     await start.disk.removeTree(layout.forceRefusedMark);
   if (surroundings.move !== undefined) {

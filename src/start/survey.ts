@@ -1,18 +1,19 @@
+import { descendsFrom } from '../base/timeline.js';
 import type { InitialMember } from '../server/options.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { ClusterSearch } from './cluster-search.js';
 import type { Start } from './context.js';
 import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
 import { findClusterWithout } from './former-member.js';
-import { identify } from './identity.js';
+import { type Identified, identify } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
 import { lacksEntry } from './landmarks.js';
-import { meet } from './meeting.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
-import type { Answer } from './peer-timelines.js';
+import { timelineOf } from './own-timeline.js';
+import { isAt } from './peer-timelines.js';
 import { isAskedToForce, isBeyondSize, mayReplaceItself } from './plan.js';
-import { otherSideOf, ownSideOf } from './timeline-judge.js';
+import { isRemovedBy } from './stop-reasons.js';
 
 /**
  * Asks peers, backup and witness, but only the questions that the plan for this directory needs.
@@ -85,11 +86,8 @@ export class Survey {
     // A single voter may have acknowledged writes that no other member has, so its data is never
     // set aside.
     if (directory.isVoter && directory.otherVoters.length === 0) return '';
-    const options = {
-      ...this.#start.options,
-      trustsFirstAnswer: !directory.isRemoved && !directory.outdatedBy,
-    };
-    const revision = await findClusterWithout(directory, options, this.#start);
+    const stage = directory.isRemoved || directory.outdatedBy ? 'excluded' : 'starting';
+    const revision = await findClusterWithout(directory, stage, this.#start);
     if (revision === undefined) return '';
     return revision < directory.state.store.revision ? 'older' : 'as-new';
   }
@@ -106,21 +104,20 @@ export class Survey {
     voters: readonly InitialMember[],
     data: Inspected & { kind: 'whole' },
   ): Promise<PeerFacts[]> {
-    const { queries, options, clock } = this.#start;
-    const askedUnixMs = clock.unixMs();
+    const { queries, options } = this.#start;
     const answers = await Promise.all(
       voters.map(({ peerUrls }) =>
         Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
       ),
     );
-    const own = ownSideOf(data, options, data.timelineFile.lastWriteUnixMs);
-    const hasTakenOver = (answer: Answer, voter: InitialMember): boolean => {
-      const other = otherSideOf(answer, voter);
-      if (!other.hasLeader || answer.relation === 'no-data') return false;
-      if (answer.relation === 'same') return other.contact === 'removed-us';
-      const hasOutlasted = data.timelineFile.outlasted.includes(other.timeline?.id ?? '');
-      return meet({ ...own, hasOutlasted }, other, clock.unixMs()) === 'yield';
-    };
+    const own = timelineOf(data);
+    // A restore with another token is only a copy.
+    const isOurRestore = ({ relation, standing: { timeline } }: Identified): boolean =>
+      timeline?.kind === 'restore' &&
+      timeline.token === (own?.token || options.initialClusterToken) &&
+      (relation === 'other-timeline'
+        ? timeline.id !== own?.id && !descendsFrom(own, timeline.id)
+        : descendsFrom(timeline, own?.id ?? ''));
     // A leader's answer has more evidence than a follower's. If the leader is on another timeline,
     // so are the members that have a leader now.
     const isLedAway = answers.some(
@@ -128,24 +125,21 @@ export class Survey {
     );
     return voters.map((voter, at): PeerFacts => {
       const answer = answers[at];
-      const isAlive =
-        answer?.relation === 'same' && !(isLedAway && answer.standing.history?.leader === 'now');
+      const hasLeader = answer?.standing.history?.leader === 'now';
+      const isAlive = answer?.relation === 'same' && !(isLedAway && hasLeader);
+      const isRestore = hasLeader && isAt(answer, voter.peerUrls) && isOurRestore(answer);
+      const request = answer?.standing.landmarks?.findLast(
+        ({ checksum }) => checksum !== undefined,
+      );
       return {
         ...voter,
         namedBy: 'log',
         stage: isAlive ? 'running' : 'silent',
         origin: '',
         problem: '',
-        isAhead:
-          isAlive &&
-          lacksEntry(
-            data,
-            answer.standing.landmarks?.findLast(({ checksum }) => checksum !== undefined),
-          ),
+        isAhead: isRestore || (isAlive && lacksEntry(data, request)),
         isHeldBack: answer?.standing.history?.isHeldBack === true,
-        hasTakenOver:
-          answer !== undefined &&
-          hasTakenOver({ ...answer, askedUnixMs, answeredUnixMs: clock.unixMs() }, voter),
+        hasTakenOver: isRestore || (hasLeader && isRemovedBy(answer, data)),
       };
     });
   }

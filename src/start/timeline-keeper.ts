@@ -11,7 +11,6 @@ import { EMPTY_ORIGIN, plainOrigin } from './facts.js';
 import { DEFAULT_TOKEN } from './identity.js';
 import type { OwnData } from './landmarks.js';
 import type { KnownPeer, PeerTimelines } from './peer-timelines.js';
-import type { TimelineFile } from './timeline-file.js';
 
 /** Raft may drop a proposal, for example while the leadership is transferred. */
 const REPEAT_MS = 5000;
@@ -24,7 +23,6 @@ export interface TimelineKeeperDependencies {
   readonly scope: Scope;
   readonly random: Random;
   readonly known: PeerTimelines;
-  readonly file: Pick<TimelineFile, 'lastWriteUnixMs'>;
   readonly peers: Pick<PeerLink, 'isConnected'>;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
   readonly publisher: Pick<Publisher, 'proposeTimeline'>;
@@ -116,7 +114,7 @@ export class TimelineKeeper {
   }
 
   #withId(fork: Timeline | undefined): Timeline {
-    const { scope, random, file } = this.#dependencies;
+    const { scope, random } = this.#dependencies;
     const { log, state } = this.#data;
     const { store, backend, cluster } = state;
     const { revision } = store;
@@ -133,9 +131,7 @@ export class TimelineKeeper {
       id: random.bytes(16).toString('hex'),
       kind: isLate ? 'upgrade' : begun.kind,
       token: this.#tokenOf(begun),
-      // Before the first write of a client, the restore itself is the last write.
-      forkUnixMs:
-        begun.kind === 'restore' ? Math.min(Math.floor(file.lastWriteUnixMs), unixMs) : unixMs,
+      forkUnixMs: begun.kind === 'restore' ? 0 : unixMs,
       unixMs,
       index: backend.consistentIndex,
       term: backend.consistentTerm,

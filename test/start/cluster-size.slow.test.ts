@@ -6,6 +6,7 @@ import { writeSmallFile } from '../../src/storage/write-blocks.js';
 import { DATA_DIR } from '../sim/member.js';
 import { Resizer } from '../sim/recovery/resizer.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
+import { restore, start } from './steps.js';
 
 const names = ['m0', 'm1', 'm2', 'm3', 'm4'];
 const membersOf = (count: number) =>
@@ -222,6 +223,20 @@ test('such a disk also joins if nobody has answered at its start', async () => {
   cluster.network.healAll();
   await untilWhole();
   assert.ok((at(2).server?.store.revision ?? 0) > 1e9);
+});
+
+test('an old majority is not given up for a restore of one member', async () => {
+  const { cluster, at } = await serving(3, { backup: 'restores' });
+  await cluster.run(10_000);
+  cluster.isSplit = true;
+  for (const number of [1, 2]) at(number).kill();
+  at(0).renew({ initialMembers: membersOf(1) });
+  await restore(cluster, [at(0)]);
+  await start(cluster, at(0));
+  await start(cluster, at(1), at(2));
+  await cluster.run(20_000);
+  assert.doesNotMatch(cluster.plans.join(), /set-aside/);
+  assert.deepEqual(at(1).server?.timelineGuard.others, [at(0).server?.memberId]);
 });
 
 test('an old disk is not given up for a cluster that has begun empty', async () => {

@@ -1,7 +1,6 @@
-/** Calls over real connections, and the advice for outdated data as it is printed. */
+/** Calls over real connections, and the advice for a removed member as it is printed. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -60,7 +59,7 @@ for (const status of [403, 410]) {
   });
 }
 
-test('an old member beside a restore with its token stops, and both ways on work as printed', async (context) => {
+test('a member that a forced start has removed stops, and both ways on work as printed', async (context) => {
   const root = temporaryDirectory(context);
   const ports = await freePorts(6);
   const names = ['a', 'b', 'c'];
@@ -74,36 +73,31 @@ test('an old member beside a restore with its token stops, and both ways on work
   const stopAll = () => Promise.all(members.map((member) => member.kill()));
   try {
     await Promise.all(members.map((member) => member.start()));
-    const client = connect(context, c);
-    await client.put('key', 'good');
-    await type(`etcdctl --endpoints=${c.clientUrl} snapshot save ${root}/good.db`);
-    await client.put('key', 'accident');
+    await connect(context, a).put('key', 'good');
     await stopAll();
-    for (const { name, dataDirectory, peerUrl } of [a, b]) {
-      rmSync(dataDirectory, { recursive: true });
-      const member = `--name=${name} --initial-cluster=${list} --initial-advertise-peer-urls=${peerUrl}`;
-      await type(`etcdutl snapshot restore ${root}/good.db --data-dir=${dataDirectory} ${member}`);
-    }
-    await Promise.all([a.start(), b.start()]);
-    const starts = (): number => c.output.split('restarting local member').length - 1;
-    for (const _ of [1, 2]) await assert.rejects(c.start(), /restored without this one/);
-    assert.equal(starts(), 1, 'the second start is refused before the log is resumed');
+    flags.push('--force-new-cluster');
+    await a.start();
+    flags.pop();
+    await assert.rejects(c.start(), /permanently removed/);
+    const [, keep = ''] =
+      /keep the data of this side.*?run: ([^";]*)/.exec(c.output) ?? assert.fail();
+    await a.kill();
+    await assert.rejects(c.start(), /permanently removed/);
 
-    await type(
-      /stop the members of the other cluster for good, and run: ([^;]*)/.exec(c.output)?.[1] ??
-        assert.fail(),
-    );
-    await assert.rejects(c.start(), /restored without this one/);
-    assert.equal(starts(), 2);
+    await type(keep);
+    await Promise.all([b.start(), c.start()]);
+    await connect(context, c).put('key', 'accident');
+    await a.start();
+    await waitUntil('both have stopped', () => !b.isRunning && !c.isRunning);
 
     const [, printed = ''] = /settings that this prints: ([^";]*)/.exec(c.output) ?? assert.fail();
-    const replaced = type(printed.replace('=URL', `=${a.clientUrl}`));
+    const added = type(printed.replace('=URL', `=${a.clientUrl}`));
     await waitUntil('the learner', async () =>
       /"isLearner":true/.test(await (await fetch(`${a.peerUrl}/members`)).text()),
     );
-    await assert.rejects(c.start(), /start it again, and it joins/);
+    flags.push('--initial-cluster-state=existing');
     await c.start();
-    await replaced;
+    await added;
     assert.equal(`${(await connect(context, c).get('key'))?.value}`, 'good');
   } finally {
     await stopAll();

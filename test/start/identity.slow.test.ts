@@ -160,7 +160,7 @@ for (const [logs, server] of Object.entries({ long: LONG_LOG, short: SHORT_LOG }
       await assertStayOut(cluster, c);
       for (const machine of [a, b])
         assert.deepEqual(await cluster.keysAt(machine), ['kept', 'later']);
-      assert.match(String(c.failure), /serves a cluster that was restored without this one/);
+      assert.equal(c.server?.timelineGuard.others.length, 2);
     });
   }
 
@@ -208,21 +208,23 @@ test('an old member that has removed an initial member does not end the restored
 });
 
 for (const name of ['a', 'b']) {
-  test(`old members leave the field to ${name}, restored as a cluster of one, also while that reboots`, async () => {
+  test(`an old majority serves beside ${name}, restored as a cluster of one, and both report it`, async () => {
     const cluster = await upgraded({ backup: 'saves', ...LISTENS });
     const restored = cluster.machine(name);
     const old = cluster.machines.filter((each) => each !== restored);
     for (const machine of old) machine.kill();
     await restore(cluster, [restored]);
     await start(cluster, restored);
-    await assertStayOut(cluster, ...old);
+    await start(cluster, ...old);
     restored.kill();
-    await assertStayOut(cluster, ...old);
     await start(cluster, restored);
+    await cluster.run(5000);
+    const counts = [restored, ...old].map(({ server }) => server?.timelineGuard.others.length);
+    assert.deepEqual(counts, [2, 1, 1]);
   });
 }
 
-test('old members whose stores lag behind their logs ask the restored one, too', async () => {
+test('old members whose stores lag behind their logs ask the forced one, too', async () => {
   const cluster = await upgraded({ backup: 'saves', server: LONG_LOG });
   const { a, b, c } = cluster;
   for (const machine of [a, b]) {
@@ -232,8 +234,8 @@ test('old members whose stores lag behind their logs ask the restored one, too',
       records.losePower(Object.assign(new Dice(0), { below: () => 0 }));
     }
   }
-  await restore(cluster, [c]);
-  await start(cluster, c);
+  await cluster.run(5000);
+  await force(cluster, c);
   await assertStayOut(cluster, a, b);
 });
 

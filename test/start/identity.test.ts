@@ -50,7 +50,7 @@ const JUST_RESTORED: Partial<Position> = {
 };
 const HISTORY: HistoryReport = {
   ...{ restoredRevision: 0, peerUrls: [], leader: 'now', hasRemovedAsker: false },
-  ...{ askerUnusedIndex: 0, unixMs: 0, lastWriteUnixMs: 0, isHeldBack: false, outlasted: [] },
+  ...{ askerUnusedIndex: 0, isHeldBack: false },
 };
 const EARLIER_VERSION: Standing = {
   clusterId: 1n,
@@ -86,7 +86,8 @@ const TABLE: readonly [string, Partial<Position>, Partial<Standing>, ReturnType<
   ['the cluster that we are restored from', JUST_RESTORED, { timeline: FIRST }, 'other'],
   ['our restore, which has begun without us', JUST_RESTORED, { timeline: RESTORED, landmarks: at(900, JUMPED), ...says({ restoredRevision: 77, ...NEVER_SAW_US }) }, 'same'],
   ['the same, under a version that stores no restore', JUST_RESTORED, { timeline: UPGRADED, ...says(NEVER_SAW_US) }, 'same'],
-  ['an earlier restore of the same snapshot', JUST_RESTORED, { timeline: RESTORED, landmarks: at(900, JUMPED), ...says({ restoredRevision: 77 }) }, 'other'],
+  ['an earlier restore of the same snapshot', JUST_RESTORED, { timeline: RESTORED, landmarks: at(900, JUMPED), ...says({ restoredRevision: 77 }) }, 'same'],
+  ['the cluster that we are restored from, which had no id then', JUST_RESTORED, { timeline: UPGRADED }, 'other'],
   ['a restore of another snapshot', JUST_RESTORED, says({ restoredRevision: 78, ...NEVER_SAW_US }), 'other'],
   ['an empty cluster beside our restore', JUST_RESTORED, { timeline: SECOND, ...says(NEVER_SAW_US) }, 'other'],
   ['an earlier version', {}, {}, 'same'],
@@ -124,6 +125,8 @@ test('a header has the id and a hash of any token', () => {
   assert.match(formatLabel(label), /^id=1{32}; token=[0-9a-f]{16}$/);
   assert.deepEqual(parseLabel(formatLabel(label)), label);
   assert.deepEqual(parseLabel(formatLabel(labelOf(undefined))), { id: '', token: '' });
+  const running = { ...label, run: 'a'.repeat(16) };
+  assert.deepEqual(parseLabel(formatLabel(running)), running);
   assert.equal(parseLabel(''), undefined);
 });
 

@@ -5,7 +5,6 @@ import { createMessage, type Message, MessageType } from '../../src/raft/index.j
 import { GuardedServer } from '../../src/start/index.js';
 import { memberDependencies, memberOptions } from '../server/snapshots/support.js';
 import { temporaryDirectory } from '../support/directories.js';
-import { until } from '../support/wait.js';
 
 /** A member that is its whole cluster, and a way to send it what others would. */
 async function openLoneMember(context: TestContext) {
@@ -29,7 +28,7 @@ async function openLoneMember(context: TestContext) {
 test('a member that is its whole cluster stops when an unknown member takes it for one of its own', async (context) => {
   const { server, hear } = await openLoneMember(context);
   await server.start();
-  await until(() => server.leaderId === server.memberId);
+  await server.ready;
   const answer = { type: MessageType.heartbeatResponse, term: server.term };
   // The last messages of a member that has just been removed change nothing.
   server.cluster.restoreRemoved(Buffer.from('7'));

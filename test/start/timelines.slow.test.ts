@@ -114,7 +114,7 @@ for (const hasWrites of [true, false]) {
 }
 
 for (const skewMs of [0, 3_600_000]) {
-  test(`a paused majority yields to its restore, whose clock differs by ${skewMs} ms`, async () => {
+  test(`a paused majority goes on beside its restore, whose clock differs by ${skewMs} ms`, async () => {
     const cluster = await saved(await upgraded({ backup: 'saves', ...LISTENS }));
     const { a, b, c } = cluster;
     for (const machine of [b, c]) machine.process?.hold();
@@ -124,8 +124,8 @@ for (const skewMs of [0, 3_600_000]) {
     await cluster.put('later');
     for (const machine of [b, c]) machine.process?.goOn();
     await cluster.run(5000);
-    await assertStayOut(cluster, b, c);
-    assert.match(String(b.failure), /serves a cluster that was restored without this one/);
+    assert.deepEqual(await cluster.keysAt(b), ['kept']);
+    assert.deepEqual([a, b].map(othersAt), [[b.peerUrl, c.peerUrl], [a.peerUrl]]);
     assert.deepEqual(await cluster.keysAt(a), ['kept', 'later']);
   });
 }
@@ -163,24 +163,7 @@ test('one member of five that has missed the writes does not yield by itself', a
   assert.deepEqual(await cluster.keysAt(d), ['kept', 'today']);
 });
 
-test('a forced start does not stop the majority that has written since', async () => {
-  const cluster = await serving();
-  const { a, b, c } = cluster;
-  await cluster.run(1000);
-  cluster.isSplit = true;
-  cut(cluster, a, b, c);
-  await cluster.run(5000);
-  await force(cluster, a);
-  await cluster.put('here', b);
-  cluster.network.healAll();
-  await cluster.run(5000);
-  await failPower(cluster, b, c);
-  await cluster.run(5000);
-  assert.deepEqual(await cluster.keysAt(c), ['here', 'kept']);
-  assert.deepEqual(othersAt(a), [b.peerUrl, c.peerUrl]);
-});
-
-test('a member of the first restore stays out of a second one of the same state', async () => {
+test('a member of the first restore stays out of a second one that has begun without it', async () => {
   const cluster = await saved(await serving({ backup: 'saves', server: SHORT_LOG }));
   const { a, b, c } = cluster;
   await restore(cluster, [a, b, c]);
@@ -191,7 +174,10 @@ test('a member of the first restore stays out of a second one of the same state'
     machine.kill();
     machine.disk = disk;
   }
+  cut(cluster, c, a, b);
   await start(cluster, a, b);
+  await cluster.run(1000);
+  cluster.network.healAll();
   await cluster.run(5000);
   assert.equal(c.server?.leaderId, 0n);
   assert.deepEqual(othersAt(a), [c.peerUrl]);
@@ -430,7 +416,7 @@ for (const [name, stepMs] of [
   }
 }
 
-test('a member that has slept through a forced start beside its working cluster returns to that', async () => {
+test('a member that has slept through a forced start stops with the rest of its cluster', async () => {
   const cluster = await serving({ names: [...'abcde'] });
   const [a, b, c, d, e] = [...'abcde'].map((name) => cluster.machine(name));
   assert.ok(a && b && c && d && e);
@@ -444,12 +430,11 @@ test('a member that has slept through a forced start beside its working cluster 
   await force(cluster, e);
   await cluster.put('here');
   cluster.network.healAll();
-  await start(cluster, d);
-  await cluster.run(5000);
-  assert.deepEqual(await cluster.keysAt(d), ['here', 'kept', 'missed']);
+  await assertStayOut(cluster, a, b, c, d);
+  assert.match(String(d.failure), /permanently removed/);
 });
 
-test('a member that was down does not yield to an unused restore that its partner has outlasted', async () => {
+test('a member that was down does not stop for a restore while its partner is down', async () => {
   const cluster = await saved(await serving({ backup: 'saves' }));
   const { a, b, c } = cluster;
   a.kill();

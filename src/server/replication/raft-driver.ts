@@ -2,13 +2,10 @@ import type { Clock } from '../../base/clock.js';
 import { asError, errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
-import { isClientWrite } from '../../proto/internal-request.js';
 import {
   type AnyConfChange,
   APPEND_THREAD,
   APPLY_THREAD,
-  type Entry,
-  EntryType,
   LocalMessageError,
   type MemoryStorage,
   type Message,
@@ -38,9 +35,6 @@ export interface RaftDriverOptions extends Pick<AppendQueueOptions, 'maxUnapplie
 
 /** Why a member must not campaign. Each reason has one owner, who alone lifts it. */
 export type CampaignBan = 'log hangs' | 'store hangs' | 'no data' | 'timeline';
-
-export const isWrite = ({ type, data }: Entry): boolean =>
-  type === EntryType.normal && isClientWrite(data);
 
 /** The owner of the log and the state. */
 export interface DriverOwner extends ApplyOwner, SnapshotOwner {
@@ -88,7 +82,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #isProcessing = false;
   #cancelTicks: (() => void) | undefined;
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
-  #lastWriteUnixMs = 0;
   /** The end of the log after the last proposal in the current role. */
   #proposedIndex = 0;
   #isStopped = false;
@@ -216,11 +209,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   /** When the last message from the leader arrived, on the monotonic clock. */
   get leaderHeardMs(): number {
     return this.#leaderHeardMs;
-  }
-
-  /** When the log last got a client's write or a snapshot; 0 if it has not since the start. */
-  get lastWriteUnixMs(): number {
-    return this.#lastWriteUnixMs;
   }
 
   /** Handles messages of other members. */
@@ -401,17 +389,11 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     if (ready.readStates.length > 0) reads.readStates(ready.readStates);
     const outgoing: Message[] = [];
     for (const message of ready.messages) {
-      if (message.to === APPEND_THREAD) this.#append(message);
+      if (message.to === APPEND_THREAD) this.#appends.add(message);
       else if (message.to === APPLY_THREAD) this.#applies.add(message);
       else outgoing.push(message);
     }
     if (outgoing.length > 0) peers.send(outgoing);
-  }
-
-  #append(message: Message): void {
-    if (message.snapshot !== undefined || message.entries.some(isWrite))
-      this.#lastWriteUnixMs = this.#clock.unixMs();
-    this.#appends.add(message);
   }
 
   /** For the append queue: delivers what was to be sent once a write is durable. */

@@ -5,10 +5,7 @@ import { type Logger, silentLogger } from '../../../src/base/logger.js';
 import { BlankPeerHandler } from '../../../src/http/index.js';
 import type { Message } from '../../../src/raft/index.js';
 import { BootstrapError } from '../../../src/server/errors.js';
-import { EMPTY_ORIGIN } from '../../../src/start/facts.js';
-import { TimelineFile } from '../../../src/start/timeline-file.js';
 import { TimelineGuard } from '../../../src/start/timeline-guard.js';
-import { TimelineJudge } from '../../../src/start/timeline-judge.js';
 import { TimelineKeeper } from '../../../src/start/timeline-keeper.js';
 import { runCommand } from '../../support/command.js';
 import { sized } from '../../support/size.js';
@@ -47,8 +44,7 @@ const trustingEmptyMembers = instead(TimelineGuard.prototype, 'admit', {
   value(this: TimelineGuard, messages: readonly Message[]) {
     return messages.flatMap((message) => {
       const peer = this.known.of(message.from);
-      const isOneEmpty =
-        peer.answer?.relation === 'no-data' || this.standing.origin === EMPTY_ORIGIN;
+      const isOneEmpty = peer.answer?.relation === 'no-data' || this.label.id === '';
       if (isOneEmpty) trustedForGood.add(peer);
       return trustedForGood.has(peer) ? message : admit.call(this, [message]);
     });
@@ -105,15 +101,6 @@ const PLANTED: Readonly<Record<string, Bug>> = {
     verdict: /has mixed in the data of/,
     plant: trustingEmptyMembers,
   },
-  'members that forget their last write and what they have outlasted yield to a forgotten restore':
-    {
-      cases: /test restore, writes: old/,
-      verdict: /a majority of the bootstrap at \d+ is up, and does not serve/,
-      plant: all(
-        instead(TimelineJudge.prototype, 'lastWriteUnixMs', { get: () => 0 }),
-        instead(TimelineFile.prototype, 'outlast', { async value() {} }),
-      ),
-    },
 };
 
 for (const [name, { cases, verdict, plant, logger = silentLogger }] of Object.entries(PLANTED)) {

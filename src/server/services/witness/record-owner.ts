@@ -25,7 +25,7 @@ export class RecordOwner {
   readonly #dependencies: RecordOwnerDependencies;
   readonly #startedUnixMs: number;
   #stored = '';
-  /** The parent runs and can be reached, so the meeting decides which of the two stops. */
+  /** The parent runs and can be reached, so it keeps its witness. */
   #hasMetParent = false;
 
   constructor(localId: NodeId, dependencies: RecordOwnerDependencies) {

@@ -1,0 +1,108 @@
+import { EMPTY_REVISION } from '../backup/index.js';
+import { invariant } from '../base/invariant.js';
+import { descendsFrom } from '../base/timeline.js';
+import { formatId } from '../membership/index.js';
+import type { NodeId } from '../raft/index.js';
+import type { ServerOptions } from '../server/options.js';
+import type { RaftDriver } from '../server/replication/raft-driver.js';
+import type { Identified } from './identity.js';
+import type { OwnData } from './landmarks.js';
+import { hasData, timelineOf } from './own-timeline.js';
+import type { KnownPeer, PeerTimelines } from './peer-timelines.js';
+import { hasHadLeader } from './raft-log.js';
+
+export interface StopReasonsDependencies {
+  readonly known: PeerTimelines;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
+  /** Stops the member: without a text because it was removed, with one because its data is outdated. */
+  readonly stop: (outdatedBy?: string) => void;
+}
+
+/**
+ * The only reasons for which other members make this one stop. None of them reads a clock.
+ *
+ * 1. It was removed, also by a forced start.
+ * 2. It is a cluster of one to which no client has written, and a cluster lists it.
+ * 3. It is a cluster of one on an old copy of its disk, and a leader of its own timeline calls it.
+ *
+ * Stopping is never needed to keep two logs apart; `timeline-guard.ts` does that.
+ */
+export class StopReasons {
+  readonly #options: ServerOptions;
+  readonly #data: OwnData;
+  readonly #dependencies: StopReasonsDependencies;
+
+  constructor(options: ServerOptions, data: OwnData, dependencies: StopReasonsDependencies) {
+    this.#options = options;
+    this.#data = data;
+    this.#dependencies = dependencies;
+  }
+
+  /** A member has refused a request as that of a removed member. That may concern only its own timeline. */
+  removedBy(id: NodeId): void {
+    const { known, stop } = this.#dependencies;
+    const peer = known.of(id);
+    peer.claimsRemoval = true;
+    if (this.#hasOwnId(peer) || !hasData(this.#data) || !known.member(id)) stop();
+    else if (!peer.isOther) void known.askAll([peer]);
+  }
+
+  /** Reason 1, by the peer's last answer. */
+  checkRemoval({ id, answer, claimsRemoval }: KnownPeer): void {
+    const { known, stop } = this.#dependencies;
+    if (answer === undefined || !isRemovedBy(answer, this.#data, claimsRemoval)) return;
+    // An added member has no name until it starts. Until then, anything may run at its address.
+    if (known.member(id)?.name) stop();
+  }
+
+  /** Reasons 2 and 3: this cluster of one has got a Raft message, so the sender's cluster lists it. */
+  checkCall(caller: KnownPeer, isLeader: boolean): void {
+    const { driver, stop } = this.#dependencies;
+    const { log, state } = this.#data;
+    invariant(state.cluster.memberCount <= 1, 'only a cluster of one stops for a call');
+    const stopBecause = (cause: string): void =>
+      stop(
+        `this member is the only one in its data, but member ${formatId(caller.id)} takes it for one of its cluster: ${cause}`,
+      );
+    // Old members without a leader are what a restore is meant to replace.
+    if (isLeader && hasData(this.#data) && !hasHadLeader(log))
+      stopBecause('this data directory was restored while that cluster works');
+    // Before an entry of its own term, the store may lack writes, or the entry that adds the caller.
+    if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
+    if (this.#isUnwritten) stopBecause('this data directory was emptied while others had data');
+    else if (isLeader && this.#hasOwnId(caller))
+      stopBecause('this data directory is a copy from before the others were added');
+  }
+
+  get #isUnwritten(): boolean {
+    const { store, lessor, auth } = this.#data.state;
+    const initialCount = this.#options.initialRootPasswordFile ? 1 : 0;
+    const hasAccounts = Math.max(auth.users().length, auth.roles().length) > initialCount;
+    return store.revision === EMPTY_REVISION && lessor.size === 0 && !hasAccounts;
+  }
+
+  #hasOwnId({ label }: KnownPeer): boolean {
+    return Boolean(label?.id) && label?.id === timelineOf(this.#data)?.id;
+  }
+}
+
+/**
+ * Whether an answer shows that this member was removed. A restore or a forced start brings ids back
+ * into use, so a removal must come from this timeline or a later one. Data that has had neither
+ * also obeys any working cluster with its ids, as etcd does.
+ *
+ * An etcd does not say it in its answer, but refuses requests: `isClaimed`.
+ */
+export function isRemovedBy(
+  { relation, standing: { history, timeline: theirs } }: Identified,
+  data: OwnData,
+  isClaimed = false,
+): boolean {
+  if (!(history?.hasRemovedAsker ?? isClaimed)) return false;
+  if (relation !== 'other-timeline') return relation === 'same';
+  const { id = '', kind = 'upgrade' } = timelineOf(data) ?? {};
+  if (id !== '' && (theirs?.id === id || descendsFrom(theirs ?? undefined, id))) return true;
+  // A restore under early 0.3.0 has left only its revision.
+  const isRestored = ![0, history?.restoredRevision].includes(data.state.cluster.restoredRevision);
+  return ['bootstrap', 'upgrade'].includes(kind) && !isRestored && history?.leader === 'now';
+}
