@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { KVORUM_VERSION } from '../../src/base/version.js';
-import { DATA_FORMAT } from '../../src/storage/backend/format.js';
+import { DATA_FORMAT, FIRST_VERSION } from '../../src/storage/backend/format.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The data format that each version writes. Add a line for a new version; never change one. */
@@ -22,6 +22,10 @@ test('a new data format comes with a new version, which earlier ones name in the
     Object.entries(FORMATS).at(-1),
     [KVORUM_VERSION, DATA_FORMAT],
     'a new format needs a new version, and a new version needs a new line in FORMATS',
+  );
+  assert.equal(
+    FIRST_VERSION,
+    Object.keys(FORMATS).find((version) => FORMATS[version] === DATA_FORMAT),
   );
 });
 

@@ -32,7 +32,7 @@ import { SplitDatabase, type SplitDependencies } from './split-database.js';
  * The format of a member's data that this version writes. Raise it by one if earlier versions would misread the data,
  * in this store or in a file next to it, and say here what has changed. From its first start with the new version, a
  * member cannot go back to them: they refuse a higher number than they know. Snapshots do not contain the number,
- * because they are in etcd's format. A refusal names the version that wrote the data, so a new
+ * because they are in etcd's format. A refusal names the first version that reads the data, so a new
  * format needs a new version (`test/package/version.test.ts`).
  *
  * - 0: not stored; the data of versions before this number.
@@ -42,7 +42,7 @@ import { SplitDatabase, type SplitDependencies } from './split-database.js';
  */
 export const DATA_FORMAT = 3;
 /** The first version that reads it. */
-const FIRST_VERSION = '0.3.0';
+export const FIRST_VERSION = '0.3.0';
 const FIRST_WITH_CHECKSUMS = 2;
 const RECORDS_PER_READ = 1000;
 
@@ -153,7 +153,7 @@ async function migrate(
       { path, 'from-format': format, 'to-format': DATA_FORMAT },
     );
   }
-  const claim = Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]);
+  const claim = Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(FIRST_VERSION)]);
   await putAll(revisions, [[FORMAT_KEY, claim]]);
   await revisions.writeTables();
   await revisions.sync();

@@ -12,7 +12,7 @@ import {
   LOCAL_PREFIX,
   localKey,
 } from '../../../src/storage/backend/buckets.js';
-import { DATA_FORMAT } from '../../../src/storage/backend/format.js';
+import { DATA_FORMAT, FIRST_VERSION } from '../../../src/storage/backend/format.js';
 import type { BackendOptions, BucketName } from '../../../src/storage/backend/index.js';
 import {
   Backend,
@@ -381,6 +381,15 @@ describe('the format of the data', () => {
     assert.equal(await numberIn(path, null), 0);
     await (await openAt(path)).close();
     assert.equal(await numberIn(path), DATA_FORMAT);
+  });
+
+  it('names the first version that reads it, which a refusal asks for', async (test) => {
+    const { path, backend } = await openStore(test);
+    await backend.close();
+    const store = await openLevel({ path, cacheSizeBytes: 1 << 20 });
+    const stored = await store.get(FORMAT_KEY);
+    await store.close();
+    assert.equal(stored?.toString('utf8', 8), FIRST_VERSION);
   });
 
   it('of a later version is refused, and stays', async (test) => {
