@@ -162,12 +162,12 @@ export class Cluster {
     return this.#size;
   }
 
-  /** Undefined until a leader of this version has committed a record, or the log has forked. */
+  /** Undefined until a leader with timeline ids has committed a record, or the log has forked. */
   get timeline(): Timeline | undefined {
     return this.#timeline;
   }
 
-  /** Whether kvorum 0.3.0 has restored this data since the record was stored, and left it as it was. */
+  /** Whether early 0.3.0 has restored this data since the record was stored, and left it as it was. */
   get isTimelineOutdated(): boolean {
     return this.#timelineRestoredRevision !== this.restoredRevision;
   }

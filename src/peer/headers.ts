@@ -33,7 +33,7 @@ export function introduction(
 export const labelHeader = (label: TimelineLabel | undefined): Record<string, string> =>
   label ? { 'X-Kvorum-Timeline': formatLabel(label) } : {};
 
-/** Undefined if an etcd or an earlier kvorum has sent the headers. */
+/** Undefined if an etcd or a kvorum up to early 0.3.0 has sent the headers. */
 export const labelIn = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
   parseLabel(headerText(headers, 'x-kvorum-timeline'));
 
@@ -102,7 +102,7 @@ export interface Call {
   readonly to: NodeId | undefined;
   /** The host and port that it has dialed. */
   readonly host: string;
-  /** Undefined if it is an etcd or an earlier kvorum. */
+  /** Undefined if it is an etcd or a kvorum up to early 0.3.0. */
   readonly timeline?: TimelineLabel | undefined;
 }
 

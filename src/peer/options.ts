@@ -81,7 +81,7 @@ export interface PeerHandlers {
 
   /**
    * What another member has said about its timeline, before its messages are received; undefined if
-   * it is an etcd or an earlier kvorum. `peerUrls` is empty if this member has dialed it.
+   * it is an etcd or a kvorum up to early 0.3.0. `peerUrls` is empty if this member has dialed it.
    */
   introduced?(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
 

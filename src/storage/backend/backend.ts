@@ -141,7 +141,7 @@ export class Backend {
     }
   }
 
-  /** An earlier build may have left a list of any length. With such a one, the index and the caches may not fit into memory. */
+  /** Early 0.3.0 may have left a list of any length. With such a one, the index and the caches may not fit into memory. */
   async #shortenLongList(): Promise<void> {
     const { listBytes, listLimitBytes } = this.space;
     if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;

@@ -1,6 +1,6 @@
 /**
  * Cuts the tables of a closed database, so that no group of overlapping tables is large, and no table has both
- * revisions and other records. Format 2 wrote such tables all the time, and so did a physical compaction of commit 0a10b94b.
+ * revisions and other records. Format 2 wrote such tables all the time, and so did a physical compaction of early 0.3.0.
  * LevelDB would merge such a table with all that it overlaps, and it has no call that cuts one.
  *
  * 1. Choose borders between the tables of each large group.

@@ -1,6 +1,6 @@
 /**
  * A purge changes both databases, so it leaves a trace in each. A start can then see, without reading all
- * records, that one of them has gone back to before a purge. Earlier versions ignore both traces, and a
+ * records, that one of them has gone back to before a purge. Early 0.3.0 ignores both traces, and a
  * missing one only proves less.
  *
  * - A **record** in the metadata counts the purges, and names a key of each of the last two. Those keys

@@ -153,7 +153,7 @@ export async function showRevisions(session: Session, query: Query): Promise<voi
     if (!isUnknownMethod(error)) throw error;
     throw new CommandError(
       EXIT.error,
-      'this server cannot list the revisions of a prefix: it is etcd, or an earlier kvorum',
+      'this server cannot list the revisions of a prefix: it is etcd, or a kvorum before 0.3.0',
     );
   });
   const undo = `${ownCommand(session.terminal.environment)} undo`;

@@ -17,7 +17,7 @@ export async function hashBuckets(backend: Backend): Promise<number> {
       for await (const batch of view.scan(bucket)) {
         for (const [key, value] of batch) {
           if (bucket === Bucket.meta && EXCLUDED_KEYS.some((left) => left.equals(key))) continue;
-          // An etcd or an earlier kvorum of the same cluster lacks it.
+          // A member that runs etcd or kvorum up to early 0.3.0 lacks it.
           if (bucket === Bucket.cluster && TIMELINE_KEY.equals(key)) continue;
           hash = crc32c(value, crc32c(key, hash));
         }

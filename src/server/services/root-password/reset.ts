@@ -69,7 +69,7 @@ export async function resetRootPassword(
   });
   throw new Error(
     `no member has taken the request, so nothing has changed: the member of ${dataDir} must run, ` +
-      'with this version of kvorum. If authentication is off, use "etcdctl user passwd root"',
+      'with kvorum 0.2.0 or later. If authentication is off, use "etcdctl user passwd root"',
   );
 }
 
