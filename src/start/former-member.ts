@@ -44,7 +44,12 @@ export function findClusterWithout(
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
       const { members } = await queries.members(url);
-      if (relation === 'other-timeline')
+      // Restored data has its parent's timeline until it starts, so an unused place counts as its own.
+      const isAwaited =
+        stage === 'starting' &&
+        !hasHadLeader(data.log) &&
+        Boolean(standing.history?.askerUnusedIndex);
+      if (relation === 'other-timeline' && !isAwaited)
         return stage === 'excluded' || isLeftBehind(data, answer, members, options);
       const isListed = members.some(({ id }) => id === data.log.memberId);
       if (isListed && stage === 'starting') end();
