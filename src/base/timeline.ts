@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 
-/** `upgrade`: it was begun under an etcd or an earlier kvorum, and got its id later. */
+/** `upgrade`: it was begun under an etcd or a kvorum up to early 0.3.0, and got its id later. */
 const KINDS = ['bootstrap', 'restore', 'force', 'move', 'upgrade'] as const;
 /** A member that has slept through more forks than this is taken for one of another timeline. */
 const MAX_ANCESTORS = 16;
@@ -96,7 +96,7 @@ export const labelOf = (timeline: Timeline | undefined): TimelineLabel => ({
 export const formatLabel = ({ id, token, run }: TimelineLabel): string =>
   `id=${id}; token=${token}${run ? `; run=${run}` : ''}`;
 
-/** Undefined for any other text, such as the missing header of an etcd or an earlier kvorum. */
+/** Undefined for any other text, such as the missing header of an etcd or a kvorum up to early 0.3.0. */
 export function parseLabel(text: string): TimelineLabel | undefined {
   const [, id, token = '', run] = LABEL.exec(text) ?? [];
   return id === undefined ? undefined : { id, token, ...(run && { run }) };

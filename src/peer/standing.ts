@@ -29,15 +29,15 @@ export interface Standing {
   };
   /** A random value, by which a starting member notices that it has dialed itself. */
   readonly caller?: string;
-  /** Some of its committed entries, in their order. An earlier kvorum has them only with a move. */
+  /** Some of its committed entries, in their order. kvorum 0.2 has them only with a move. */
   readonly landmarks?: readonly CommittedEntry[];
-  /** The record that it has committed; null if it has none. Undefined if it has no data, or is an earlier kvorum. */
+  /** The record that it has committed; null if it has none. Undefined if it has no data, and up to early 0.3.0. */
   readonly timeline?: Timeline | null;
   /** The ids in the entries that it does not know to be committed. */
   readonly loggedTimelines?: readonly string[];
   /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;
-  /** Undefined while it starts, or if it is an earlier kvorum. */
+  /** Undefined while it starts, and before 0.3.0. */
   readonly history?: HistoryReport;
 }
 

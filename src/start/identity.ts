@@ -119,7 +119,7 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   const isFromBefore = Number.isFinite(own.servedIndex) || own.lastIndex > (theirs?.forkIndex ?? 0);
   if (theirs?.kind === 'force' && history?.hasRemovedAsker && isFromBefore) return 'other';
   // One log is the beginning of the other. The one that lacks the id is behind, or has skipped the
-  // record under an earlier version.
+  // record under a version without ids.
   if (shareRequest(own.landmarks, landmarks)) return 'same';
   if (areUnrelated(ours, theirs) || areUnrelated(theirs, ours)) return 'other';
   if (contradict([...own.landmarks, ...beginningOf(ours)], [...landmarks, ...beginningOf(theirs)]))
@@ -128,7 +128,7 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   if (ourId === '' || continues(theirs, ourId)) return 'same';
   const isAhead = (landmarks.at(-1)?.index ?? 0) > own.committedIndex;
   if (other.timeline !== undefined) return isAhead ? 'other' : 'behind';
-  // An earlier version has no id. If it has more than we have, and yet has never been seen to serve
+  // Up to early 0.3.0, a member has no id. If it has more than we have, and yet has never been seen to serve
   // since this timeline began, it is left over from another one, unless a quorum has elected it.
   const isLeftOver = isAhead && !own.hasOtherServed && ours?.kind !== 'upgrade' && !history?.leads;
   return isLeftOver ? 'other' : 'same';

@@ -52,7 +52,7 @@ export async function beginRestoredTimeline(data: OwnData, hasKeys: boolean): Pr
 }
 
 /**
- * An etcd or an earlier kvorum that starts on restored data keeps the record of the old cluster.
+ * An etcd or a kvorum up to early 0.3.0 that starts on restored data keeps the record of the old cluster.
  * Drops it where that shows: the record is from another restore, or from an entry beyond the store.
  */
 export function dropInheritedTimeline({ state: { backend, cluster } }: OwnData): void {

@@ -20,7 +20,7 @@ export const ASK_INTERVAL_MS = 1000;
 /** A member of this cluster, or a stranger that has contacted this one. */
 export interface KnownPeer {
   readonly id: NodeId;
-  /** What it has last said in its headers. Null: it is an etcd or an earlier kvorum. */
+  /** What it has last said in its headers. Null: it is an etcd or a kvorum up to early 0.3.0. */
   label?: TimelineLabel | null;
   /** The URLs that it has named itself. They count only if it is not listed. */
   peerUrls: readonly string[];

@@ -11,6 +11,9 @@ import { hasData, timelineOf } from './own-timeline.js';
 import type { KnownPeer, PeerTimelines } from './peer-timelines.js';
 import { hasHadLeader } from './raft-log.js';
 
+const UNWRITTEN = 'this data directory was emptied or restored while others had data';
+const OLD_COPY = 'this data directory is a copy from before the others were added';
+
 export interface StopReasonsDependencies {
   readonly known: PeerTimelines;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
@@ -65,13 +68,11 @@ export class StopReasons {
         `this member is the only one in its data, but member ${formatId(caller.id)} takes it for one of its cluster: ${cause}`,
       );
     // Old members without a leader are what a restore is meant to replace.
-    if (isLeader && hasData(this.#data) && !hasHadLeader(log))
-      stopBecause('this data directory was restored while that cluster works');
+    if (isLeader && hasData(this.#data) && !hasHadLeader(log)) stopBecause(UNWRITTEN);
     // Before an entry of its own term, the store may lack writes, or the entry that adds the caller.
     if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
-    if (this.#isUnwritten) stopBecause('this data directory was emptied while others had data');
-    else if (isLeader && this.#hasOwnId(caller))
-      stopBecause('this data directory is a copy from before the others were added');
+    if (this.#isUnwritten) stopBecause(UNWRITTEN);
+    else if (isLeader && this.#hasOwnId(caller)) stopBecause(OLD_COPY);
   }
 
   get #isUnwritten(): boolean {

@@ -1,10 +1,11 @@
-/** Calls over real connections, and the advice for a removed member as it is printed. */
+/** Calls over real connections, and the advice for a member that has stopped as it is printed. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { BlankPeerHandler } from '../../src/http/index.js';
 import { createMessage, MessageType } from '../../src/raft/index.js';
 import { connect } from '../backup/saved.js';
@@ -59,7 +60,7 @@ for (const status of [403, 410]) {
   });
 }
 
-test('a member that a forced start has removed stops, and both ways on work as printed', async (context) => {
+async function threeMembers(context: TestContext) {
   const root = temporaryDirectory(context);
   const ports = await freePorts(6);
   const names = ['a', 'b', 'c'];
@@ -71,6 +72,15 @@ test('a member that a forced start has removed stops, and both ways on work as p
   });
   const [a, b, c] = members as [Member, Member, Member];
   const stopAll = () => Promise.all(members.map((member) => member.kill()));
+  const untilLearner = () =>
+    waitUntil('the learner', async () =>
+      /"isLearner":true/.test(await (await fetch(`${a.peerUrl}/members`)).text()),
+    );
+  return { a, b, c, members, flags, stopAll, untilLearner };
+}
+
+test('a member that a forced start has removed stops, and both ways on work as printed', async (context) => {
+  const { a, b, c, members, flags, stopAll, untilLearner } = await threeMembers(context);
   try {
     await Promise.all(members.map((member) => member.start()));
     await connect(context, a).put('key', 'good');
@@ -92,12 +102,61 @@ test('a member that a forced start has removed stops, and both ways on work as p
 
     const [, printed = ''] = /settings that this prints: ([^";]*)/.exec(c.output) ?? assert.fail();
     const added = type(printed.replace('=URL', `=${a.clientUrl}`));
-    await waitUntil('the learner', async () =>
-      /"isLearner":true/.test(await (await fetch(`${a.peerUrl}/members`)).text()),
-    );
-    flags.push('--initial-cluster-state=existing');
+    await untilLearner();
+    await assert.rejects(c.start(), /start it again, and it joins/);
     await c.start();
     await added;
+    assert.equal(`${(await connect(context, c).get('key'))?.value}`, 'good');
+  } finally {
+    await stopAll();
+  }
+});
+
+test('an empty cluster of one stops for the cluster that lists it, and both ways on work as printed', async (context) => {
+  const { a, b, c, flags, stopAll, untilLearner } = await threeMembers(context);
+  const listing = (...some: Member[]): string =>
+    `--initial-cluster=${some.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
+  const untilEnded = async (): Promise<void> => {
+    await waitUntil('its end', () => !c.isRunning);
+    await assert.rejects(c.start(), /takes it for one of its cluster/);
+  };
+  try {
+    flags[0] = listing(c);
+    await c.start();
+    await connect(context, c).put('key', 'good');
+    flags.push('--initial-cluster-state=existing');
+    const joined = [c];
+    for (const member of [a, b]) {
+      await type(
+        `etcdctl --endpoints=${c.clientUrl} member add ${member.name} --peer-urls=${member.peerUrl}`,
+      );
+      joined.push(member);
+      flags[0] = listing(...joined);
+      await member.start();
+    }
+    await stopAll();
+    rmSync(c.dataDirectory, { recursive: true });
+    flags.pop();
+    flags[0] = listing(c);
+    await c.start();
+    await Promise.all([a.start(), b.start()]);
+    await untilEnded();
+
+    await stopAll();
+    await type(
+      /stop the members of the other cluster for good, and run: ([^;]*)/.exec(c.output)?.[1] ??
+        assert.fail(),
+    );
+    await c.start();
+    await Promise.all([a.start(), b.start()]);
+    await untilEnded();
+
+    const [, printed = ''] = /settings that this prints: ([^";]*)/.exec(c.output) ?? assert.fail();
+    const replaced = type(printed.replace('=URL', `=${a.clientUrl}`));
+    await untilLearner();
+    flags.push(listing(a, b, c), '--initial-cluster-state=existing');
+    await c.start();
+    await replaced;
     assert.equal(`${(await connect(context, c).get('key'))?.value}`, 'good');
   } finally {
     await stopAll();

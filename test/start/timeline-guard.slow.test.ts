@@ -1,10 +1,21 @@
 /** Whom a member ignores, and whom it does not. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { StandingAnswers } from '../../src/start/standing-answers.js';
+import { SimClient } from '../sim/client.js';
 import { Operator } from '../sim/operator.js';
 import type { SimCluster } from './sim-cluster.js';
-import { LONG_LOG, restore, SAVE_MS, SHORT_LOG, serving, start, writeMany } from './steps.js';
+import {
+  assertStayOut,
+  LONG_LOG,
+  restore,
+  SAVE_MS,
+  SHORT_LOG,
+  serving,
+  start,
+  writeMany,
+} from './steps.js';
 
 function rolesOf({ machines }: SimCluster) {
   const leader = machines.find(({ server }) => server?.isLeader) ?? assert.fail();
@@ -14,15 +25,21 @@ function rolesOf({ machines }: SimCluster) {
   return { leader, follower, third };
 }
 
+/** Returns copies of the disks as the restore has left them. */
+async function restoreAll(cluster: SimCluster) {
+  const { a, b, c } = cluster;
+  await cluster.run(SAVE_MS);
+  await restore(cluster, [a, b, c]);
+  const copies = new Map([a, b, c].map((machine) => [machine, machine.disk.copy()]));
+  await start(cluster, a, b, c);
+  return copies;
+}
+
 for (const [logs, server] of Object.entries({ long: LONG_LOG, short: SHORT_LOG })) {
   for (const isNeeded of [false, true]) {
     test(`a member that is restored again catches up; ${logs} logs; the quorum needs it: ${isNeeded}`, async () => {
       const cluster = await serving({ backup: 'saves', server });
-      const { a, b, c } = cluster;
-      await cluster.run(SAVE_MS);
-      await restore(cluster, [a, b, c]);
-      const restored = new Map([a, b, c].map((machine) => [machine, machine.disk.copy()]));
-      await start(cluster, a, b, c);
+      const restored = await restoreAll(cluster);
       const { leader, follower, third } = rolesOf(cluster);
       await writeMany(cluster, 'k');
       const keys = await cluster.keysAt(follower);
@@ -35,6 +52,23 @@ for (const [logs, server] of Object.entries({ long: LONG_LOG, short: SHORT_LOG }
     });
   }
 }
+
+test('a follower that is restored again exits as an etcd does, and catches up after "move-leader"', async () => {
+  const cluster = await serving({ backup: 'saves' });
+  const restored = await restoreAll(cluster);
+  const { leader, follower, third } = rolesOf(cluster);
+  await writeMany(cluster, 'k');
+  follower.kill();
+  follower.disk = restored.get(follower) ?? assert.fail();
+  await assertStayOut(cluster, follower);
+  assert.match(String(follower.failure), /is beyond the last index/);
+  const request = { targetId: third.server?.memberId ?? 0n };
+  await cluster.settle(
+    new SimClient(leader, cluster.scheduler).call(Maintenance.methods.moveLeader, request),
+  );
+  await start(cluster, follower);
+  assert.deepEqual(await cluster.keysAt(follower), await cluster.keysAt(leader));
+});
 
 test('writes go on after a lost connection, although no member can be asked for its timeline', async (context) => {
   const cluster = await serving({ server: { tickMs: 100, electionTicks: 50 } });
