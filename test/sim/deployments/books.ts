@@ -1,5 +1,5 @@
 /**
- * The judges' own record of which disks belong together, and of who has written where and when. It
+ * The judges' own record of which disks belong together, and of who has written where. It
  * follows from what the operator does and whom members elect, never from their timeline ids.
  */
 import { layoutOf } from '../../../src/base/layout.js';
@@ -9,8 +9,19 @@ import type { Node } from '../files.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import type { Site } from './site.js';
 
-const { walDirectory } = layoutOf(DATA_DIR);
+const { walDirectory, removedMark } = layoutOf(DATA_DIR);
 const NEVER = Number.NEGATIVE_INFINITY;
+
+/** The file by which a member refuses later starts. */
+export const markOf = ({ disk }: SimMachine): Node | undefined => disk.find(removedMark);
+
+/** A line of `member list`. */
+interface Listed {
+  readonly id: bigint;
+  readonly url: string;
+  readonly isLearner: boolean;
+  readonly hasStarted: boolean;
+}
 
 export interface Write {
   readonly key: string;
@@ -32,11 +43,13 @@ export class Timeline {
   readonly owed: Write[] = [];
   /** The operator has asked for it, or the manual says that nothing can prevent it. */
   isExcused = true;
-  /** The peer URLs of its voters by id, as its last leader had them. */
-  voters = new Map<bigint, string>();
+  /** As the member that has applied most lists them, and the index of its last entry. */
+  members: readonly Listed[] = [];
+  listedIndex = -1;
+  /** The ids of its present and former members. */
+  readonly usedIds = new Set<bigint>();
   clusterId = 0n;
-  lastSentMs = NEVER;
-  lastAcknowledgedMs = NEVER;
+  wasSentWrites = false;
   lastServedMs = NEVER;
 
   constructor(kind: Timeline['kind'], parent: Timeline | undefined, token: string, nowMs: number) {
@@ -50,8 +63,22 @@ export class Timeline {
     return `the ${this.kind} at ${this.forkedMs.toFixed(0)}`;
   }
 
-  get hasWrites(): boolean {
-    return this.lastAcknowledgedMs !== NEVER;
+  get voters(): Listed[] {
+    return this.members.filter(({ isLearner }) => !isLearner);
+  }
+
+  /** To the members, copies of disks are on the timeline from which they were copied. */
+  get original(): Timeline {
+    return this.kind === 'older copies' && this.parent ? this.parent.original : this;
+  }
+
+  hasRemoved(memberId: bigint): boolean {
+    return this.usedIds.has(memberId) && !this.members.some(({ id }) => id === memberId);
+  }
+
+  list(members: readonly Listed[]): void {
+    this.members = members;
+    for (const { id } of members) this.usedIds.add(id);
   }
 
   /** Its child from which `other` descends; undefined if that is no descendant. */
@@ -73,6 +100,9 @@ export interface Data {
   /** Undefined until it is restored, or has had a leader. */
   timeline?: Timeline | undefined;
   memberId?: bigint | undefined;
+  members?: readonly Listed[];
+  /** It is a copy on another machine, which must not take part beside its original. */
+  isClone?: boolean;
   /** Set while it is an older copy that has not caught up: the writes that it has for sure. */
   olderKeys?: ReadonlySet<string> | undefined;
 }
@@ -85,8 +115,6 @@ export class Books {
   readonly mayBootstrap = new Set<SimMachine>();
   /** The machine that the operator is forcing. */
   forced: SimMachine | undefined;
-  /** When the members of a timeline were last seen without a leader. */
-  readonly leaderlessMs = new Map<Timeline, number>();
   readonly #site: Site;
   /** By WAL directory, which moves with its data. */
   readonly #data = new WeakMap<Node, Data>();
@@ -96,9 +124,9 @@ export class Books {
 
   constructor(site: Site) {
     this.#site = site;
-    site.onPlan = (machine, plan) => {
+    site.planListeners.push((machine, plan) => {
       if (plan === 'force') this.#forces(machine);
-    };
+    });
   }
 
   dataOf({ server, disk }: SimMachine): Data | undefined {
@@ -156,6 +184,17 @@ export class Books {
     return timeline;
   }
 
+  /** Begins a timeline that goes on with this directory, and so with its ids. */
+  #fork(kind: Timeline['kind'], data: Data): Timeline {
+    const { timeline: parent, members = [] } = data;
+    const timeline = this.#begin(kind, parent, parent?.token ?? '');
+    timeline.clusterId = parent?.clusterId ?? 0n;
+    for (const id of parent?.usedIds ?? []) if (parent?.hasRemoved(id)) timeline.usedIds.add(id);
+    timeline.list(members);
+    data.isClone = false;
+    return timeline;
+  }
+
   #forces(machine: SimMachine): void {
     const data = this.#dataOn(machine.disk);
     const parent = data?.timeline;
@@ -164,9 +203,10 @@ export class Books {
     if (parent.kind === 'force' && parent.beganMs === undefined) return;
     const end = this.#logEnd;
     const { olderKeys } = data;
-    const timeline = this.#begin('force', parent, parent.token).inherit(({ key, term, index }) =>
+    const timeline = this.#fork('force', data).inherit(({ key, term, index }) =>
       olderKeys ? olderKeys.has(key) : term <= end.term && index <= end.index,
     );
+    timeline.list(timeline.members.filter(({ id }) => id === data.memberId));
     timeline.isExcused = machine === this.forced;
     if (timeline.isExcused) this.wanted = timeline;
     Object.assign(data, { timeline, olderKeys: undefined });
@@ -178,10 +218,8 @@ export class Books {
       const { server } = machine;
       const data = server && (this.#opened.get(server) ?? this.dataOf(machine));
       if (server === undefined || data === undefined) continue;
-      if (server.leaderId === 0n) {
-        if (data.timeline) this.leaderlessMs.set(data.timeline, this.#site.scheduler.nowMs);
-      } else if (server.isLeader) this.#leads(machine, data);
-      else this.#follows(server, data);
+      if (server.isLeader) this.#leads(machine, data);
+      else if (server.leaderId !== 0n) this.#follows(server, data);
     }
   }
 
@@ -189,22 +227,28 @@ export class Books {
     if (data.olderKeys !== undefined) data.timeline = this.#ofOlderCopies(machine, data);
     data.timeline ??= this.#ofEmptyMembers(machine);
     data.olderKeys = undefined;
-    data.timeline.clusterId = machine.server?.clusterId ?? 0n;
     data.timeline.beganMs ??= this.#site.scheduler.nowMs;
   }
 
   /** Undecidable: a quorum of older copies, while all who have more are silent. */
-  #ofOlderCopies(leader: SimMachine, { timeline: parent, olderKeys }: Data): Timeline {
-    const timeline = this.#begin('older copies', parent, parent?.token ?? '');
-    timeline.isExcused = !this.hasNewerNear(leader, parent);
+  #ofOlderCopies(leader: SimMachine, data: Data): Timeline {
+    const { timeline: parent, olderKeys } = data;
+    const timeline = this.#fork('older copies', data);
+    timeline.isExcused = !this.hasNewerNear(leader);
     if (timeline.isExcused && parent === this.wanted) this.wanted = timeline;
     return timeline.inherit(({ key }) => !!olderKeys?.has(key));
   }
 
-  /** Whether a member runs within its reach that has this timeline's data, and no older copy of it. */
-  hasNewerNear(machine: SimMachine, timeline: Timeline | undefined): boolean {
+  /** Whether this is an older copy, and reaches a member that it lists and that has more of its timeline's writes. */
+  hasNewerNear(machine: SimMachine): boolean {
+    const { timeline, members, olderKeys } = this.dataOf(machine) ?? {};
+    if (olderKeys === undefined) return false;
+    const others = members?.filter(({ id }) => id !== this.dataOf(machine)?.memberId);
     return this.machinesOf(timeline).some(
-      (each) => this.#site.areInTouch(machine, each) && !this.dataOf(each)?.olderKeys,
+      (each) =>
+        this.#site.areInTouch(machine, each) &&
+        others?.some(({ url }) => url === each.peerUrl) &&
+        (this.dataOf(each)?.olderKeys?.size ?? Number.POSITIVE_INFINITY) > olderKeys.size,
     );
   }
 
@@ -249,13 +293,22 @@ export class Books {
     }
   }
 
-  /** Takes each timeline's voters from its leader. */
-  updateVoters(): void {
+  /** Reads the member list of each member that runs. */
+  updateMembers(): void {
     for (const machine of this.#site.machines) {
-      const timeline = machine.server?.isLeader ? this.timelineOf(machine) : undefined;
-      if (timeline === undefined || machine.service === undefined) continue;
-      const voters = machine.server?.cluster.votingMembers() ?? [];
-      timeline.voters = new Map(voters.map(({ id, peerUrls }) => [id, peerUrls.join()]));
+      const { server, service } = machine;
+      const data = this.dataOf(machine);
+      if (server === undefined || data === undefined) continue;
+      data.members = server.cluster.members().map(({ id, peerUrls, isLearner, name }) => {
+        return { id, url: peerUrls.join(), isLearner, hasStarted: name !== '' };
+      });
+      const { timeline } = data;
+      if (timeline === undefined) continue;
+      timeline.clusterId = server.clusterId;
+      const isJustRestored = timeline.kind === 'restore' && timeline.beganMs === undefined;
+      if (!(service || isJustRestored) || server.appliedIndex < timeline.listedIndex) continue;
+      timeline.listedIndex = server.appliedIndex;
+      timeline.list(data.members);
     }
   }
 }

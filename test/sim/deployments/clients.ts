@@ -58,9 +58,8 @@ export class Clients {
       this.writesUnderWay--;
       if (!isWritten) return false;
       timeline.owed.push({ key, term: server.term, index: server.appliedIndex });
-      timeline.lastAcknowledgedMs = this.#site.scheduler.nowMs;
     }
-    this.#judges.service.noteServed(machine, timeline);
+    timeline.lastServedMs = this.#site.scheduler.nowMs;
     return true;
   }
 

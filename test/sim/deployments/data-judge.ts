@@ -3,11 +3,11 @@ import type { GuardedServer } from '../../../src/start/index.js';
 import type { SimMachine } from '../member.js';
 import { LEDGER_KEYS } from '../recovery/ledger.js';
 import type { Books, Data, Timeline } from './books.js';
-import type { Rule } from './rule.js';
+import type { Reason, Rule } from './rule.js';
 import type { Site } from './site.js';
 
 /** Enough for a restart by the supervisor, and for a member to ask the others. */
-const YIELDING_MS = 9000;
+const STOPPING_MS = 9000;
 
 export const isReadable = (server: GuardedServer | undefined): server is GuardedServer =>
   server !== undefined && !server.scope.isClosed && server.store.isReadable;
@@ -21,9 +21,10 @@ function keysOf({ store }: GuardedServer): string[] {
   return records.flatMap((record) => record.toString('latin1').match(LEDGER_KEYS) ?? []);
 }
 
-/** Since when a member has had a reason to yield, and the process that ran then. */
+/** Since when a member has had a reason to stop, and the process that ran then. */
 interface Meeting {
-  readonly successor: Timeline;
+  readonly kind: Reason['kind'];
+  readonly timeline: Timeline | undefined;
   readonly sinceMs: number;
   readonly server: GuardedServer | undefined;
 }
@@ -33,7 +34,7 @@ interface Meeting {
  *
  * - A member that serves has all that its timeline has acknowledged.
  * - No store has a write of another timeline, and those of one timeline are equal at each revision.
- * - No timeline serves that nobody has asked for, or that had to yield.
+ * - No timeline serves that nobody has asked for, and no member that had to stop.
  */
 export class DataJudge {
   readonly #site: Site;
@@ -44,7 +45,6 @@ export class DataJudge {
   readonly #states = new Map<string, { readonly life: string; readonly keys: string }>();
   readonly #checked = new WeakMap<GuardedServer, { revision: number; keys: Set<string> }>();
   readonly #meetings = new Map<Data, Meeting>();
-  readonly #replacedBy = new Map<Data, Timeline>();
 
   constructor(site: Site, books: Books, rule: Rule) {
     this.#site = site;
@@ -53,13 +53,8 @@ export class DataJudge {
   }
 
   noteSent(key: string, timeline: Timeline): void {
-    timeline.lastSentMs = this.#site.scheduler.nowMs;
-    this.#sent.set(key, { timeline, atMs: timeline.lastSentMs });
-  }
-
-  /** The operator has told this member to go on with its data. */
-  pardon(data: Data | undefined): void {
-    if (data !== undefined) this.#replacedBy.delete(data);
+    timeline.wasSentWrites = true;
+    this.#sent.set(key, { timeline, atMs: this.#site.scheduler.nowMs });
   }
 
   look(): void {
@@ -68,12 +63,16 @@ export class DataJudge {
       const data = this.#books.dataOf(machine);
       if (data === undefined) continue;
       this.#checkStore(machine);
-      const successor = this.#rule.mustYield(machine);
+      const { life, server } = machine;
+      const { timeline } = data;
       const meeting = this.#meetings.get(data);
-      if (successor === undefined) this.#meetings.delete(data);
-      else if (meeting?.successor !== successor)
-        this.#meetings.set(data, { successor, sinceMs: nowMs, server: machine.server });
-      else if (nowMs - meeting.sinceMs > YIELDING_MS) this.#replacedBy.set(data, successor);
+      const { kind } = [...this.#rule.reasons(machine)].find(({ isBinding }) => isBinding) ?? {};
+      // A reason that has held for so long holds for good, unless the operator forces this member.
+      if (meeting && meeting.timeline === timeline && nowMs - meeting.sinceMs > STOPPING_MS)
+        assert.ok(server === undefined, `${life} runs, but had to stop: ${meeting.kind}`);
+      else if (kind === undefined) this.#meetings.delete(data);
+      else if (meeting?.timeline !== timeline)
+        this.#meetings.set(data, { kind, timeline, sinceMs: nowMs, server });
     }
   }
 
@@ -87,16 +86,10 @@ export class DataJudge {
       `${life} serves, but lacks ${lost.length} of ${owedCount} acknowledged writes, first ${lost[0]?.key}`,
     );
     assert.ok(timeline.isExcused, `${life} serves ${timeline.name}, which nobody has asked for`);
-    const data = this.#books.dataOf(machine) ?? {};
-    const meeting = this.#meetings.get(data);
+    const meeting = this.#meetings.get(this.#books.dataOf(machine) ?? {});
     // A member that starts asks the others before it serves.
-    const isStartedSince = meeting !== undefined && meeting.server !== server;
-    const successor =
-      this.#replacedBy.get(data) ?? (isStartedSince ? meeting.successor : undefined);
-    assert.ok(
-      successor === undefined || timeline !== successor.parent,
-      `${life} serves ${timeline.name}, which had to yield to ${successor?.name}`,
-    );
+    const isStartedSince = meeting?.kind === 'removed' && meeting.server !== server;
+    assert.ok(!isStartedSince, `${life} serves, but had to stop: removed`);
   }
 
   #checkStore(machine: SimMachine): ReadonlySet<string> {

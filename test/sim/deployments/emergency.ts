@@ -182,14 +182,8 @@ export class Emergency {
   }
 
   async #goOn(): Promise<void> {
-    const { books, judges, recipes } = this.#stage;
     await this.#stopUnwanted();
-    for (const machine of this.#survivors) {
-      if (!judges.service.mayHaveYielded(machine)) continue;
-      judges.data.pardon(books.dataOf(machine));
-      await recipes.keepData(machine);
-    }
-    await recipes.regainQuorum(() => this.#survivors);
+    await this.#stage.recipes.regainQuorum(() => this.#survivors);
   }
 
   /** Keeps the cluster that the wiped machines have bootstrapped. Under kubeadm, the others join the first. */
@@ -230,7 +224,7 @@ export class Emergency {
       await this.#leaveAlone();
     }
     const late = this.#with('any', 'late').filter((each) => !site.reached.includes(each));
-    // A running cluster decides by how long ago the other one began.
+    // Those that still run meet the new timeline at once, or when it has served for a while.
     if (late.some(({ isAlive }) => isAlive) && site.dice.chance(70)) await this.#leaveAlone();
     for (const machine of late) {
       // Undecidable: its flags name nobody, and the cluster has no reason to dial it.
@@ -253,7 +247,7 @@ export class Emergency {
       books
         .machinesOf(timeline)
         .some((each) => each.server?.isLeader && site.reached.includes(each)) &&
-      this.#survivors.some(({ peerUrl }) => [...timeline.voters.values()].includes(peerUrl));
+      this.#survivors.some(({ peerUrl }) => timeline.voters.some(({ url }) => url === peerUrl));
     await site.insist('two timelines serve, and one does not report the other', () =>
       books.timelines.filter(isRival).every((rival) => reports(rival) && reports(books.wanted)),
     );

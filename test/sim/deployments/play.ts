@@ -29,7 +29,7 @@ export async function playCase(
     service: new ServiceJudge(site, books, rule),
   };
   site.onLook = () => {
-    books.updateVoters();
+    books.updateMembers();
     judges.data.look();
     judges.service.look();
   };

@@ -57,15 +57,6 @@ export class Recipes {
     return this.#step(`stops ${machine.name}`, () => machine.disable());
   }
 
-  /** What a member that has yielded prints as the way to go on with its data, once the others are stopped. */
-  async keepData(machine: SimMachine): Promise<void> {
-    const { removedMark } = layoutOf(DATA_DIR);
-    if (machine.disk.find(removedMark) === undefined) return;
-    await this.#step(`removes ${removedMark} on ${machine.name}`, () =>
-      machine.disk.lose(removedMark),
-    );
-  }
-
   /** "The quorum is lost". Nothing is forced beside a leader, or while a majority has its data. */
   async regainQuorum(survivors: () => readonly SimMachine[]): Promise<void> {
     const site = this.#site;

@@ -1,31 +1,33 @@
 import assert from 'node:assert/strict';
 import type { SimMachine } from '../member.js';
-import type { Books, Data, Timeline } from './books.js';
-import type { Rule } from './rule.js';
-import type { Site } from './site.js';
+import { type Books, type Data, markOf, type Timeline } from './books.js';
+import type { Reason, Rule } from './rule.js';
+import { lacksEntries, type Site } from './site.js';
 
 /** Enough for two restarts by the supervisor, an election, and a client's next visit. */
 const PATIENCE_MS = 25_000;
-/** A member that serves so long after its last reason to yield has not yielded. */
-const YIELDING_MS = 5000;
+/** A member stops within this time after it has seen a reason. */
+const STOPPING_MS = 2000;
 
-/**
- * The second judge: where a majority of one timeline is up, it serves, as etcd would. A member does not
- * count if the rule allows it to yield, or if it has an older copy while a member with more runs.
- */
+/** The second judge: no member stops without a reason, and where a majority of one timeline is up, it serves. */
 export class ServiceJudge {
   readonly #site: Site;
   readonly #books: Books;
   readonly #rule: Rule;
   /** The timelines of which a majority is up, and since when the same one. */
   readonly #majorities = new Map<Timeline, { readonly names: string; readonly sinceMs: number }>();
-  /** When each member last had a reason to yield. */
-  readonly #excusedMs = new Map<Data | undefined, number>();
+  readonly #lastReasons = new Map<Data | undefined, Reason & { readonly atMs: number }>();
+  /** The marks and failures that have been judged. */
+  readonly #stops = new Set<unknown>();
 
   constructor(site: Site, books: Books, rule: Rule) {
     this.#site = site;
     this.#books = books;
     this.#rule = rule;
+    site.planListeners.push((machine, plan) => {
+      if (plan !== 'set-aside' || this.#reasonOf(machine) || markOf(machine)) return;
+      site.judge(() => assert.fail(`${machine.life} sets its data aside without a reason`));
+    });
   }
 
   /** Whether each majority that is up has served since. The operator waits for this verdict. */
@@ -33,23 +35,10 @@ export class ServiceJudge {
     return [...this.#majorities].every(([{ lastServedMs }, { sinceMs }]) => lastServedMs > sinceMs);
   }
 
-  /** Whether the rule has allowed this member to stop for good. */
-  mayHaveYielded(machine: SimMachine): boolean {
-    return this.#excusedMs.has(this.#books.dataOf(machine));
-  }
-
-  noteServed(machine: SimMachine, timeline: Timeline): void {
-    timeline.lastServedMs = this.#site.scheduler.nowMs;
-    const data = this.#books.dataOf(machine);
-    if ((this.#excusedMs.get(data) ?? 0) < timeline.lastServedMs - YIELDING_MS)
-      this.#excusedMs.delete(data);
-  }
-
-  /** Throws if a majority has not served for too long. */
+  /** Throws if a member has stopped without a reason, or a majority has not served for too long. */
   look(): void {
     const { nowMs } = this.#site.scheduler;
-    for (const machine of this.#site.machines)
-      if (this.#rule.mayYield(machine)) this.#excusedMs.set(this.#books.dataOf(machine), nowMs);
+    for (const machine of this.#site.machines) this.#checkStop(machine);
     for (const timeline of this.#books.timelines) {
       const names = this.#majorityOf(timeline).join(', ');
       const known = this.#majorities.get(timeline);
@@ -60,16 +49,41 @@ export class ServiceJudge {
     }
   }
 
+  #reasonOf(machine: SimMachine): Reason | undefined {
+    const atMs = this.#site.scheduler.nowMs;
+    const data = this.#books.dataOf(machine);
+    const [reason] = this.#rule.reasons(machine);
+    if (reason !== undefined) this.#lastReasons.set(data, { ...reason, atMs });
+    const last = this.#lastReasons.get(data);
+    return last && atMs - last.atMs <= STOPPING_MS ? last : undefined;
+  }
+
+  #checkStop(machine: SimMachine): void {
+    const { life, failure } = machine;
+    const [reason, mark] = [this.#reasonOf(machine), markOf(machine)];
+    const isNew = !this.#stops.has(mark ?? failure);
+    this.#stops.add(mark).add(failure);
+    if (!isNew) return;
+    const { timeline, isClone } = this.#books.dataOf(machine) ?? {};
+    if (mark !== undefined)
+      assert.ok(reason && reason.kind !== 'just restored', `${life} stops for good without a reason`);
+    // etcd also exits when its leader counts on entries that it has lost.
+    else if (failure && timeline && !isClone && !lacksEntries(failure))
+      assert.ok(reason, `${life} exits without a reason: ${failure}`);
+  }
+
   /** The names of its voters that are up and reach each other; none unless they are a majority. */
   #majorityOf(timeline: Timeline): string[] {
     const books = this.#books;
     const voters = books.machinesOf(timeline).filter((machine) => {
-      const { memberId = 0n, olderKeys } = books.dataOf(machine) ?? {};
-      if (olderKeys !== undefined && books.hasNewerNear(machine, timeline)) return false;
-      return timeline.voters.has(memberId) && !this.mayHaveYielded(machine);
+      const { memberId, isClone } = books.dataOf(machine) ?? {};
+      const isVoter = timeline.voters.some(({ id }) => id === memberId);
+      return isVoter && !isClone && !markOf(machine) && !this.#reasonOf(machine);
     });
     const groups = voters.map((one) => voters.filter((each) => this.#site.areInTouch(one, each)));
-    const majority = groups.find(({ length }) => 2 * length > timeline.voters.size);
-    return majority?.map(({ name }) => name) ?? [];
+    const majority = groups.find(({ length }) => 2 * length > timeline.voters.length) ?? [];
+    // The member with the most cannot be elected. etcd would serve here, and lose acknowledged writes.
+    if (majority.every((each) => books.hasNewerNear(each))) return [];
+    return majority.map(({ name }) => name);
   }
 }

@@ -26,6 +26,9 @@ export const memberAt = ({ name, peerUrl }: SimMachine): InitialMember => ({
   peerUrls: [peerUrl],
 });
 
+export const lacksEntries = (failure: unknown): boolean =>
+  failure instanceof Error && failure.cause instanceof RaftInvariantError;
+
 /** The machines of a deployment with their real flags, under a supervisor that restarts whatever exits. */
 export class Site {
   readonly scheduler = new Scheduler();
@@ -38,14 +41,12 @@ export class Site {
   readonly transcript: string[] = [];
   /** Some disk is an older copy, so its member may find that it lacks what it has acknowledged. */
   hasOlderCopy = false;
-  /** When a paused machine last went on. */
-  resumedMs = 0;
   /** The first thing that was wrong. */
   failure: unknown;
   /** Called several times a second. It may throw. */
   onLook: () => void = () => {};
   /** Called when a member logs how it starts. */
-  onPlan: (machine: SimMachine, plan: unknown) => void = () => {};
+  readonly planListeners: ((machine: SimMachine, plan: unknown) => void)[] = [];
   readonly #network: SimNetwork;
   readonly #witness: SimWitness | undefined;
   readonly #away = new Map<SimMachine, Disaster['absence']>();
@@ -95,7 +96,7 @@ export class Site {
     const passOn =
       (level: 'info' | 'warn' | 'error'): Logger['info'] =>
       (message, fields) => {
-        if (message === 'start plan') this.onPlan(machine, fields?.plan);
+        if (message === 'start plan') for (const listener of this.planListeners) listener(machine, fields?.plan);
         logger[level](message, fields);
       };
     const overheard: Logger = {
@@ -155,10 +156,7 @@ export class Site {
 
   bringBack(machine: SimMachine): void {
     this.note(`${machine.name} is back`);
-    if (this.#away.get(machine) === 'paused') {
-      machine.resume();
-      this.resumedMs = this.scheduler.nowMs;
-    }
+    if (this.#away.get(machine) === 'paused') machine.resume();
     this.boot(machine);
   }
 
@@ -208,8 +206,7 @@ export class Site {
     const violation = takeViolation();
     if (violation !== undefined) throw violation;
     for (const { life, failure } of this.machines) {
-      const lacksEntries = failure instanceof Error && failure.cause instanceof RaftInvariantError;
-      if (isDefect(failure) && !(lacksEntries && this.hasOlderCopy))
+      if (isDefect(failure) && !(lacksEntries(failure) && this.hasOlderCopy))
         throw new Error(`${life} has ended: ${String(failure)}`);
     }
   }
