@@ -12,6 +12,13 @@ import type { Site } from './site.js';
 const { walDirectory, removedMark } = layoutOf(DATA_DIR);
 const NEVER = Number.NEGATIVE_INFINITY;
 
+export const isReadable = (server: GuardedServer | undefined): server is GuardedServer =>
+  server !== undefined && !server.scope.isClosed && server.store.isReadable;
+
+export function hasKey({ server }: SimMachine, key: string): boolean {
+  return isReadable(server) && server.store.range({ start: key, end: '' }).count > 0;
+}
+
 /** The file by which a member refuses later starts. */
 export const markOf = ({ disk }: SimMachine): Node | undefined => disk.find(removedMark);
 
@@ -155,21 +162,32 @@ export class Books {
     return this.#site.machines.filter((each) => timeline && this.timelineOf(each) === timeline);
   }
 
-  /** Copies a disk that has all these keys. */
-  copyDisk(machine: SimMachine, keys: readonly string[]): SimDisk {
+  /** The acknowledged writes that this member has applied. */
+  keysAt(machine: SimMachine): Set<string> {
+    const keys = this.timelineOf(machine)?.owed.map(({ key }) => key);
+    return new Set(keys?.filter((key) => hasKey(machine, key)));
+  }
+
+  /** Copies the disk of a member that runs. */
+  copyDisk(machine: SimMachine, changes: Data = {}): SimDisk {
+    this.updateMembers();
     const copy = machine.disk.copy();
-    Object.assign(this.#dataOn(copy) ?? {}, this.dataOf(machine), { olderKeys: new Set(keys) });
+    const olderKeys = this.keysAt(machine);
+    Object.assign(this.#dataOn(copy) ?? {}, this.dataOf(machine), { olderKeys }, changes);
     return copy;
   }
 
-  /** Begins the timeline of a restore of what the backup has now. */
-  beginRestore(token: string): Timeline {
-    const saved = this.#site.bucket?.savedKeys();
+  /** Begins the timeline of a restore of these keys, or of what the backup has now. */
+  beginRestore(token: string, saved = this.#site.bucket?.savedKeys()): Timeline {
     return this.#begin('restore', this.wanted, token).inherit(({ key }) => !!saved?.has(key));
   }
 
-  noteRestored(machine: SimMachine, timeline: Timeline): void {
-    Object.assign(this.#dataOn(machine.disk) ?? {}, { timeline });
+  beginForeign(token: string): Timeline {
+    return this.#begin('restore', undefined, token);
+  }
+
+  noteRestored(machine: SimMachine, timeline: Timeline, olderKeys?: Data['olderKeys']): void {
+    Object.assign(this.#dataOn(machine.disk) ?? {}, { timeline, olderKeys });
   }
 
   /** The operator accepts the loss of what comes after this entry. */

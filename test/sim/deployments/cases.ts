@@ -31,12 +31,15 @@ export interface Fate {
 const KEPT_UP: Fate = { disk: 'kept', machine: 'up' };
 const KEPT_LATE: Fate = { disk: 'kept', machine: 'late' };
 const LOST_UP: Fate = { disk: 'lost', machine: 'up' };
+const OLDER_UP: Fate = { disk: 'older', machine: 'up' };
+const OLDER_LATE: Fate = { disk: 'older', machine: 'late' };
 /** A machine that is gone never comes back, so its disk does not matter. */
+const GONE: Fate = { disk: 'lost', machine: 'gone' };
 const FATES: readonly Fate[] = [
   ...(['kept', 'lost', 'older'] as const).flatMap((disk) =>
     (['up', 'late'] as const).map((machine) => ({ disk, machine })),
   ),
-  { disk: 'lost', machine: 'gone' },
+  GONE,
 ];
 
 /** Where a late machine is that has kept its disk. Those that are cut off still reach each other. */
@@ -44,14 +47,35 @@ const ABSENCES = ['off', 'paused', 'cut off'] as const;
 /** Where clients write during an emergency: on timelines from before it, or on those that begin in it. */
 const WRITES = ['none', 'old', 'new', 'both'] as const;
 
+const OCCUPANTS = ['trial restore', 'foreign restore', 'clone', 'forced clone'] as const;
+export type Occupant = (typeof OCCUPANTS)[number];
+const ADDITIONS = ['add a voter', 'add a learner'] as const;
+const REPETITIONS = ['restore the leader twice', 'restore a follower twice'] as const;
+
 export interface Disaster {
   readonly fates: readonly Fate[];
   /**
    * - `go on`: with the quorum, or else with the best survivor, or else with the backup.
    * - `begin again`: the operator has wiped the machines, and wants the empty cluster.
    * - `test restore`: the machine that loses its disk gets a restore, which is forgotten. Then the power fails.
+   * - Additions and repetitions are in `mishaps.ts`.
    */
-  readonly recipe: 'go on' | 'restore' | 'begin again' | 'test restore' | 'test restore of a copy';
+  readonly recipe:
+    | 'go on'
+    | 'restore'
+    | 'begin again'
+    | 'test restore'
+    | 'test restore of a copy'
+    | (typeof ADDITIONS)[number]
+    | (typeof REPETITIONS)[number];
+  /** What runs on the machine that is added. */
+  readonly occupant?: Occupant;
+  /**
+   * - `copied before it grew`: the older disk is that of a cluster of one.
+   * - `copied in turn`: each older disk has more writes than the one before.
+   * - `returning unseen`: the late machines return while the forced or restored one is off.
+   */
+  readonly twist?: 'copied before it grew' | 'copied in turn' | 'returning unseen';
   readonly absence: (typeof ABSENCES)[number];
   readonly writes: (typeof WRITES)[number];
   /** The late machines boot so long after the others, before any operator comes. */
@@ -179,17 +203,104 @@ const MEETING_DEPLOYMENTS = [
   'unit with a witness',
 ] as const;
 
-/** Every case with one disaster. */
-export const ALL_CASES: readonly Case[] = [
+/** The cases whose disasters can follow each other. */
+const EMERGENCIES: readonly Case[] = [
   ...DEPLOYMENTS.flatMap(everyFate),
   ...MEETING_DEPLOYMENTS.flatMap(meetings),
   ...CLOSE_STARTS,
 ].map((outline, number) => fillIn(outline, new Dice(`case ${number}`)));
 
+/** Disasters in a row, for which each machine's part is fixed. */
+interface Story extends Pick<Case, 'deployment'>, Partial<Past> {
+  readonly disasters: readonly (Pick<Disaster, 'fates' | 'recipe'> & Partial<Disaster>)[];
+}
+
+const allUp = (deployment: Deployment): Fate[] => [...MACHINES[deployment]].map(() => KEPT_UP);
+
+/** The learner's machine is the one that is added. The cluster is as it began, or has been restored. */
+function additions(deployment: Deployment): Story[] {
+  const fates = [...allUp(deployment), KEPT_UP];
+  const past = { deployment, hasLearner: true };
+  // Forcing changes nothing in a cluster of one.
+  const occupants = OCCUPANTS.filter((each) => each !== 'forced clone' || fates.length > 2);
+  return ADDITIONS.flatMap((recipe): Story[] => [
+    ...occupants.map((occupant) => ({ ...past, disasters: [{ fates, recipe, occupant }] })),
+    {
+      ...past,
+      hasBackup: true,
+      disasters: [
+        { fates, recipe: 'restore' },
+        { fates, recipe, occupant: 'trial restore' },
+      ],
+    },
+  ]);
+}
+
+const repetitions = (deployment: Deployment): Story[] =>
+  REPETITIONS.map((recipe) => ({ deployment, disasters: [{ fates: allUp(deployment), recipe }] }));
+
+/** The forgotten members have a quorum or lack it, and are there at once or return. */
+const REVERTS = [KEPT_UP, KEPT_LATE].flatMap((fate) =>
+  [fate, GONE].flatMap((third) =>
+    ABSENCES.slice(0, fate === KEPT_UP ? 1 : undefined).map(
+      (absence): Story => ({
+        deployment: 'kubeadm join',
+        disasters: [
+          {
+            fates: [OLDER_UP, fate, third],
+            recipe: 'go on',
+            twist: 'copied before it grew',
+            absence,
+          },
+        ],
+      }),
+    ),
+  ),
+);
+
+/** At least two are up. */
+const staggeredCopies = (deployment: Deployment): Story[] =>
+  combinations('abc', [OLDER_UP, OLDER_LATE])
+    .filter((fates) => fates.indexOf(OLDER_LATE) === fates.lastIndexOf(OLDER_LATE))
+    .map((fates) => ({
+      deployment,
+      disasters: [{ fates, recipe: 'go on', twist: 'copied in turn' }],
+    }));
+
+const unseenReturns = (deployment: Deployment): Story[] =>
+  oneApart(deployment, KEPT_UP, KEPT_LATE).flatMap((fates) =>
+    (['go on', 'restore'] as const).map((recipe) => ({
+      deployment,
+      hasBackup: recipe === 'restore',
+      disasters: [{ fates, recipe, twist: 'returning unseen' }],
+    })),
+  );
+
+const STORIES: readonly Story[] = [
+  ...(['kubeadm init', 'kubeadm join', 'unit'] as const).flatMap(additions),
+  ...(['kubeadm join', 'unit', 'unit with a witness', 'chart'] as const).flatMap(repetitions),
+  ...REVERTS,
+  ...(['kubeadm upgrade', 'unit', 'chart'] as const).flatMap(staggeredCopies),
+  ...(['kubeadm join', 'unit'] as const).flatMap(unseenReturns),
+];
+
+function casesOf(story: Story, number: number): Case[] {
+  const dice = new Dice(`story ${number}`);
+  return WRITES.map((writes) => ({
+    ...{ hasBackup: false, hasLearner: false, isAged: dice.once(3), hasOwnToken: dice.once(2) },
+    replaced: 'none',
+    ...story,
+    disasters: story.disasters.map((each) => ({ absence: 'off', writes, ...each })),
+  }));
+}
+
+/** Append new cases: the number of a case is its seed. */
+export const ALL_CASES: readonly Case[] = [...EMERGENCIES, ...STORIES.flatMap(casesOf)];
+
 /** Several disasters, each of which meets the flags and files that the one before has left. */
 export function drawCase(dice: Dice): Case {
-  const first = dice.oneOf(ALL_CASES);
-  const alike = ALL_CASES.filter(
+  const first = dice.oneOf(EMERGENCIES);
+  const alike = EMERGENCIES.filter(
     ({ deployment, hasBackup, hasLearner }) =>
       deployment === first.deployment &&
       hasBackup === first.hasBackup &&
@@ -199,13 +310,15 @@ export function drawCase(dice: Dice): Case {
   return { ...first, disasters: [...first.disasters, ...later.flat()] };
 }
 
-function describeDisaster({ fates, recipe, absence, writes, lateMs }: Disaster): string {
+function describeDisaster(disaster: Disaster): string {
+  const { fates, recipe, occupant, twist, absence, writes, lateMs } = disaster;
   const late = lateMs === undefined ? absence : `${lateMs} ms late`;
   const fateText = ({ disk, machine }: Fate): string => {
     if (machine === 'gone') return machine;
     return `${disk} ${disk === 'kept' && machine === 'late' ? late : machine}`;
   };
-  return `${fates.map(fateText).join(', ')}: ${recipe}, writes: ${writes}`;
+  const steps = [recipe, occupant && `over a ${occupant}`, twist].filter(Boolean).join(', ');
+  return `${fates.map(fateText).join(', ')}: ${steps}, writes: ${writes}`;
 }
 
 export function describeCase(played: Case): string {

@@ -1,8 +1,8 @@
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
-import type { Books, Timeline } from './books.js';
-import { type DataJudge, isReadable } from './data-judge.js';
+import { type Books, isReadable, type Timeline } from './books.js';
+import type { DataJudge } from './data-judge.js';
 import type { ServiceJudge } from './service-judge.js';
 import type { Site } from './site.js';
 

@@ -2,19 +2,12 @@ import assert from 'node:assert/strict';
 import type { GuardedServer } from '../../../src/start/index.js';
 import type { SimMachine } from '../member.js';
 import { LEDGER_KEYS } from '../recovery/ledger.js';
-import type { Books, Data, Timeline } from './books.js';
+import { type Books, type Data, isReadable, type Timeline } from './books.js';
 import type { Reason, Rule } from './rule.js';
 import type { Site } from './site.js';
 
 /** Enough for a restart by the supervisor, and for a member to ask the others. */
 const STOPPING_MS = 9000;
-
-export const isReadable = (server: GuardedServer | undefined): server is GuardedServer =>
-  server !== undefined && !server.scope.isClosed && server.store.isReadable;
-
-export function hasKey({ server }: SimMachine, key: string): boolean {
-  return isReadable(server) && server.store.range({ start: key, end: '' }).count > 0;
-}
 
 function keysOf({ store }: GuardedServer): string[] {
   const { records } = store.range({ start: 'ledger/', end: 'ledger0' });

@@ -109,7 +109,7 @@ for (const [name, { cases, verdict, plant, logger = silentLogger }] of Object.en
     const chosen = [...ALL_CASES.entries()].filter(([, each]) => cases.test(describeCase(each)));
     const verdicts: string[] = [];
     for (const [number, played] of chosen) {
-      const error = await playCase(played, number, () => logger);
+      const error = await playCase(played, number, { loggerOf: () => logger });
       verdicts.push(`${number}: ${error?.cause ?? 'passes'}`);
       if (verdict.test(String(error?.cause))) return context.diagnostic(verdicts.join('; '));
     }

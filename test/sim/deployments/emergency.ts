@@ -1,14 +1,12 @@
 import assert from 'node:assert/strict';
 import type { SimDisk } from '../disk.js';
 import type { SimMachine } from '../member.js';
-import type { Timeline } from './books.js';
+import { hasKey, type Timeline } from './books.js';
 import type { Disaster, Fate } from './cases.js';
-import { hasKey } from './data-judge.js';
+import { Mishaps } from './mishaps.js';
 import { isAt } from './recipes.js';
-import { type Stage, untilHealthy } from './stage.js';
+import { leaveAlone, limitWrites, type Stage, untilHealthy } from './stage.js';
 
-/** Until the operator comes, and how long a machine that has booted is left to its supervisor. */
-const UNATTENDED_MS = [11_000, 15_000] as const;
 /** Long enough for two restarts of the others, and an election among them. */
 const REBOOT_MS = 13_000;
 /** Writes that take a new cluster's log beyond that of a young survivor. */
@@ -29,9 +27,24 @@ export class Emergency {
   async play(): Promise<void> {
     const { site, books, clients } = this.#stage;
     await untilHealthy(this.#stage);
+    const { recipe, occupant } = this.#disaster;
+    const mishaps = new Mishaps(this.#disaster, this.#stage);
+    if (occupant) await mishaps.addOccupied(occupant, recipe === 'add a learner');
+    else if (recipe.endsWith('twice'))
+      await mishaps.restoreTwice(recipe === 'restore the leader twice');
+    else await this.#strikeAndRecover();
+    clients.writesOn = () => true;
+    await untilHealthy(this.#stage);
+    books.mayBootstrap.clear();
+    site.note('the cluster is healthy');
+  }
+
+  async #strikeAndRecover(): Promise<void> {
+    const { clients } = this.#stage;
     if (this.#disaster.recipe.startsWith('test restore')) await this.#forgetTestRestore();
     else await this.#strike();
-    await this.#leaveAlone();
+    await leaveAlone(this.#stage);
+    if (this.#disaster.twist === 'copied before it grew') await this.#returnForgotten();
     const serving = await this.#recover();
     await this.#returnLate(serving);
     await this.#untilRivalsAreReported();
@@ -39,9 +52,6 @@ export class Emergency {
     await this.#stopUnwanted();
     clients.writesOn = () => true;
     await this.#complete(serving);
-    await untilHealthy(this.#stage);
-    books.mayBootstrap.clear();
-    site.note('the cluster is healthy');
   }
 
   #with(disk: Fate['disk'] | 'any', machine: Fate['machine'] | 'any'): SimMachine[] {
@@ -51,33 +61,31 @@ export class Emergency {
     });
   }
 
-  async #leaveAlone(): Promise<void> {
-    const { site, judges } = this.#stage;
-    await site.scheduler.sleep(site.dice.between(...UNATTENDED_MS));
-    await site.insist('the second judge', () => judges.service.isSatisfied);
-  }
-
-  #limitWrites(): void {
-    const { books, clients } = this.#stage;
-    const { writes } = this.#disaster;
-    const old = new Set(books.timelines);
-    clients.writesOn = (timeline) => ['both', old.has(timeline) ? 'old' : 'new'].includes(writes);
+  /** The older disks, of which each lacks some writes. */
+  async #copyDisks(): Promise<Map<SimMachine, SimDisk>> {
+    const { site, books, loneDisk } = this.#stage;
+    const isStaggered = this.#disaster.twist === 'copied in turn';
+    const copies = new Map<SimMachine, SimDisk>();
+    for (const machine of this.#with('older', 'any')) {
+      if (isStaggered && copies.size > 0) await untilHealthy(this.#stage);
+      // The last writes may not be on each disk yet.
+      const keys = [...books.keysAt(machine)].filter((key) =>
+        site.machines.every((each) => hasKey(each, key)),
+      );
+      copies.set(machine, loneDisk ?? books.copyDisk(machine, { olderKeys: new Set(keys) }));
+    }
+    site.hasOlderCopy ||= copies.size > 0;
+    if (copies.size > 0) await untilHealthy(this.#stage);
+    return copies;
   }
 
   async #strike(): Promise<void> {
-    const { site, books, clients } = this.#stage;
+    const { site, clients } = this.#stage;
     const { absence, lateMs } = this.#disaster;
-    const keys = books.wanted?.owed.map(({ key }) => key) ?? [];
-    // The last writes may not be on each disk yet.
-    const copied = keys.filter((key) => site.machines.every((each) => hasKey(each, key)));
-    const copies = new Map(
-      this.#with('older', 'any').map((machine) => [machine, books.copyDisk(machine, copied)]),
-    );
-    site.hasOlderCopy ||= copies.size > 0;
-    if (copies.size > 0) await untilHealthy(this.#stage);
+    const copies = await this.#copyDisks();
     // A write that a pause interrupts is committed later, and nobody could say when it counts.
     while (absence === 'paused' && clients.writesUnderWay > 0) await site.scheduler.sleep(1);
-    this.#limitWrites();
+    limitWrites(this.#disaster, this.#stage);
     site.note('the disaster strikes');
     for (const machine of site.machines) {
       if (this.#with('kept', 'up').includes(machine)) continue;
@@ -115,13 +123,22 @@ export class Emergency {
     for (let count = 0; founder && count < BURST_WRITES; count++) await clients.visit(founder);
   }
 
+  /** The members return that a reverted cluster of one has forgotten. If they have a leader, the operator keeps their data. */
+  async #returnForgotten(): Promise<void> {
+    const { site, books } = this.#stage;
+    for (const machine of this.#with('any', 'late')) site.bringBack(machine);
+    await leaveAlone(this.#stage);
+    const grown = books.wanted?.original;
+    if (books.machinesOf(grown).some(({ server }) => server?.isLeader)) books.wanted = grown;
+  }
+
   /** One machine serves a restore as a cluster of one, beside the others. Then all lose power. */
   async #forgetTestRestore(): Promise<void> {
     const { site, recipes } = this.#stage;
     const machine = this.#with('lost', 'up')[0] as SimMachine;
-    this.#limitWrites();
+    limitWrites(this.#disaster, this.#stage);
     await recipes.restoreForTest(machine, this.#disaster.recipe === 'test restore of a copy');
-    await this.#leaveAlone();
+    await leaveAlone(this.#stage);
     site.note('the power fails');
     for (const each of site.machines) site.takeAway(each, 'off');
     for (const each of site.machines) {
@@ -168,7 +185,7 @@ export class Emergency {
       site.bringBack(machine);
       await site.scheduler.sleep(500);
     }
-    if (withData.length + empty.length > 0) await this.#leaveAlone();
+    if (withData.length + empty.length > 0) await leaveAlone(this.#stage);
   }
 
   /** Step 4 of "Two timelines". */
@@ -221,11 +238,13 @@ export class Emergency {
       machine.kill();
       machine.disk = disk;
       machine.start();
-      await this.#leaveAlone();
+      await leaveAlone(this.#stage);
     }
     const late = this.#with('any', 'late').filter((each) => !site.reached.includes(each));
     // Those that still run meet the new timeline at once, or when it has served for a while.
-    if (late.some(({ isAlive }) => isAlive) && site.dice.chance(70)) await this.#leaveAlone();
+    if (late.some(({ isAlive }) => isAlive) && site.dice.chance(70)) await leaveAlone(this.#stage);
+    const isUnseen = this.#disaster.twist === 'returning unseen';
+    if (isUnseen) site.takeAway(serving, 'off');
     for (const machine of late) {
       // Undecidable: its flags name nobody, and the cluster has no reason to dial it.
       const isDialed = serving.server?.cluster.members().some(isAt(machine));
@@ -233,7 +252,10 @@ export class Emergency {
       if (isLone && !isDialed && site.bucket === undefined) books.mayBootstrap.add(machine);
       site.bringBack(machine);
     }
-    if (late.length > 0) await this.#leaveAlone();
+    if (late.length > 0) await leaveAlone(this.#stage);
+    if (!isUnseen) return;
+    site.bringBack(serving);
+    await leaveAlone(this.#stage);
   }
 
   /** Where the wanted timeline and one that lists its machines both go on, `status` on either side says so. */

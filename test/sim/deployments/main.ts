@@ -7,6 +7,8 @@
  *     npm run sim:deployments -- --only paused    those whose description matches a regular expression
  *     npm run sim:deployments -- --minutes 20     new seeds, each with several disasters in a row
  *     npm run sim:deployments -- --seed 17        one of those again
+ *
+ * With --random-clocks, the machines' dates are wrong by hours or years, and jump.
  */
 import { parseArgs } from 'node:util';
 import { silentLogger } from '../../../src/base/logger.js';
@@ -22,6 +24,7 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
     seed: { type: 'string' },
     minutes: { type: 'string' },
+    'random-clocks': { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -47,7 +50,10 @@ function* chosen(): Generator<readonly [Case, number]> {
 
 let [count, failures] = [0, 0];
 for (const [played, seed] of chosen()) {
-  const error = await playCase(played, seed, values.verbose ? printer : () => silentLogger);
+  const error = await playCase(played, seed, {
+    loggerOf: values.verbose ? printer : () => silentLogger,
+    hasRandomClocks: values['random-clocks'],
+  });
   count++;
   if (error === undefined) continue;
   failures++;

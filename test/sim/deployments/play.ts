@@ -8,7 +8,7 @@ import { Recipes } from './recipes.js';
 import { Rule } from './rule.js';
 import { ServiceJudge } from './service-judge.js';
 import { setUp } from './set-up.js';
-import { type LoggerOf, Site } from './site.js';
+import { type Settings, Site } from './site.js';
 
 const LONGEST_MS = 3_600_000;
 
@@ -19,9 +19,9 @@ const LONGEST_MS = 3_600_000;
 export async function playCase(
   played: Case,
   seed: number,
-  loggerOf: LoggerOf,
+  settings: Settings,
 ): Promise<Error | undefined> {
-  const site = new Site(played, seed, loggerOf);
+  const site = new Site(played, seed, settings);
   const books = new Books(site);
   const rule = new Rule(site, books);
   const judges = {

@@ -66,14 +66,14 @@ export class Recipes {
       if (hasLeader()) return true;
       const survivor = survivorToForce(survivors());
       if (survivor === undefined) return false;
-      await this.#force(survivor);
+      await this.force(survivor);
       return await site.waitFor(hasLeader, FORCING_MS);
     });
     this.#books.forced = undefined;
   }
 
   /** The setting stays in place. */
-  async #force(survivor: SimMachine): Promise<void> {
+  async force(survivor: SimMachine): Promise<void> {
     const site = this.#site;
     const isChart = site.deployment === 'chart';
     if (isChart) {
@@ -196,8 +196,8 @@ export class Recipes {
   /** "One machine has lost its data": it joins at its next start, with the settings that it has. */
   async replace(machine: SimMachine, at: SimMachine): Promise<void> {
     await this.#step(`replaces ${machine.name}`, async () => {
-      await this.#remove(machine, at);
-      await this.#addLearner(machine, at);
+      await this.remove(machine, at);
+      await this.addMember(machine, at);
     });
     await this.#promote(machine, at);
   }
@@ -209,8 +209,8 @@ export class Recipes {
     do {
       await this.stop(machine);
       await this.#step(`adds ${machine.name}`, async () => {
-        await this.#remove(machine, at);
-        await this.#addLearner(machine, at);
+        await this.remove(machine, at);
+        await this.addMember(machine, at);
       });
       const listed = site.machines.filter((each) => at.server?.cluster.members().some(isAt(each)));
       const settings = {
@@ -228,6 +228,21 @@ export class Recipes {
     } while (this.#hasStarted(machine, at));
     await this.#moveAside(machine, stopped);
     await this.#step(`starts ${machine.name}`, () => site.boot(machine));
+    await this.#promote(machine, at);
+  }
+
+  /** What etcd's manual says after `member add`, for a machine that is the last to join. */
+  async emptyAndJoin(machine: SimMachine, at: SimMachine): Promise<void> {
+    const site = this.#site;
+    await this.stop(machine);
+    await this.#step(`empties and starts ${machine.name}`, () => {
+      machine.loseDisk();
+      machine.configure({
+        initialClusterState: 'existing',
+        initialMembers: site.machines.map(memberAt),
+      });
+      site.boot(machine);
+    });
     await this.#promote(machine, at);
   }
 
@@ -254,7 +269,7 @@ export class Recipes {
     return (await client.call(memberList, { linearizable: true })).members.find(isAt(machine));
   }
 
-  async #remove(machine: SimMachine, at: SimMachine): Promise<void> {
+  async remove(machine: SimMachine, at: SimMachine): Promise<void> {
     const client = new SimClient(at, this.#site.scheduler);
     await this.#site.insist(`member remove ${machine.name}`, async () => {
       const member = await this.#listed(machine, client);
@@ -263,11 +278,11 @@ export class Recipes {
     });
   }
 
-  async #addLearner(machine: SimMachine, at: SimMachine): Promise<void> {
+  async addMember(machine: SimMachine, at: SimMachine, isLearner = true): Promise<void> {
     const client = new SimClient(at, this.#site.scheduler);
     await this.#site.insist(`member add ${machine.name}`, async () => {
       if ((await this.#listed(machine, client)) === undefined)
-        await client.call(memberAdd, { peerUrls: [machine.peerUrl], isLearner: true });
+        await client.call(memberAdd, { peerUrls: [machine.peerUrl], isLearner });
       return true;
     });
   }

@@ -66,7 +66,10 @@ export class ServiceJudge {
     if (!isNew) return;
     const { timeline, isClone } = this.#books.dataOf(machine) ?? {};
     if (mark !== undefined)
-      assert.ok(reason && reason.kind !== 'just restored', `${life} stops for good without a reason`);
+      assert.ok(
+        reason && reason.kind !== 'just restored',
+        `${life} stops for good without a reason`,
+      );
     // etcd also exits when its leader counts on entries that it has lost.
     else if (failure && timeline && !isClone && !lacksEntries(failure))
       assert.ok(reason, `${life} exits without a reason: ${failure}`);

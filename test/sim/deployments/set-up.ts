@@ -23,6 +23,10 @@ export async function setUp(played: Case, stage: Stage): Promise<void> {
   await site.insist('the first start', () => first.service !== undefined);
   books.mayBootstrap.clear();
   books.wanted = books.timelineOf(first);
+  if (played.disasters.some(({ twist }) => twist === 'copied before it grew')) {
+    await site.insist('the first write', () => stage.clients.visit(first));
+    stage.loneDisk = books.copyDisk(first);
+  }
   for (const machine of machines)
     if (!founders.includes(machine)) await recipes.add(machine, first);
   if (played.replaced !== 'none') await replaceFounders(played, stage);

@@ -18,8 +18,15 @@ const RESTART_MS = 5000;
 const LOOK_MS = 250;
 /** For whatever an operator waits for. */
 const LONGEST_WAIT_MS = 120_000;
+/** A random clock is wrong by an hour to ten years. */
+const CLOCK_ERROR_HOURS = [1, 87_600] as const;
+const TRUE_UNIX_MS = Date.UTC(2026, 11, 18);
 
-export type LoggerOf = (name: string, time: Pick<Scheduler, 'nowMs'>) => Logger;
+export interface Settings {
+  readonly loggerOf: (name: string, time: Pick<Scheduler, 'nowMs'>) => Logger;
+  /** Each machine's date is set anew at each of its starts, and at each step. File times follow it. */
+  readonly hasRandomClocks?: boolean;
+}
 
 export const memberAt = ({ name, peerUrl }: SimMachine): InitialMember => ({
   name,
@@ -51,12 +58,14 @@ export class Site {
   readonly #witness: SimWitness | undefined;
   readonly #away = new Map<SimMachine, Disaster['absence']>();
   readonly #endedMs = new Map<SimMachine, number>();
+  readonly #clockDice: Dice | undefined;
 
-  constructor(played: Case, seed: number, loggerOf: LoggerOf) {
+  constructor(played: Case, seed: number, { loggerOf, hasRandomClocks }: Settings) {
     const { deployment, hasBackup, hasLearner, disasters } = played;
     const { scheduler } = this;
     const dice = new Dice(seed);
     this.dice = dice;
+    if (hasRandomClocks) this.#clockDice = new Dice(`clocks ${seed}`);
     this.deployment = deployment;
     this.#network = new SimNetwork(dice, scheduler);
     if (hasBackup) {
@@ -86,6 +95,7 @@ export class Site {
       };
       return new SimMachine({ name, clockRate: 1, server: { ...common, ...urls, ...own } }, world);
     });
+    for (const machine of this.machines) this.#setClock(machine);
     this.learner = this.machines[voters.length];
     checks.areCostlyOn = true;
     takeViolation();
@@ -96,7 +106,8 @@ export class Site {
     const passOn =
       (level: 'info' | 'warn' | 'error'): Logger['info'] =>
       (message, fields) => {
-        if (message === 'start plan') for (const listener of this.planListeners) listener(machine, fields?.plan);
+        if (message === 'start plan')
+          for (const listener of this.planListeners) listener(machine, fields?.plan);
         logger[level](message, fields);
       };
     const overheard: Logger = {
@@ -139,7 +150,16 @@ export class Site {
     }
   }
 
+  #setClock({ clock }: SimMachine): void {
+    const dice = this.#clockDice;
+    if (dice === undefined) return;
+    const errorMs = dice.exponential(CLOCK_ERROR_HOURS) * 3_600_000;
+    clock.unixOriginMs = TRUE_UNIX_MS + dice.oneOf([-errorMs, errorMs]);
+  }
+
+  /** A step of the story. */
   note(text: string): void {
+    for (const machine of this.machines) this.#setClock(machine);
     this.transcript.push(`${this.scheduler.nowMs.toFixed(0)} ${text}`);
   }
 
@@ -162,6 +182,7 @@ export class Site {
 
   /** The supervisor starts the member, with whatever flags and disk the machine has. */
   boot(machine: SimMachine): void {
+    this.#setClock(machine);
     this.connect(machine);
     machine.enable();
   }
@@ -195,6 +216,7 @@ export class Site {
       else if (!this.#endedMs.has(machine)) this.#endedMs.set(machine, nowMs);
       else if (nowMs - (this.#endedMs.get(machine) ?? 0) >= RESTART_MS) {
         this.#endedMs.delete(machine);
+        this.#setClock(machine);
         machine.start();
       }
     }

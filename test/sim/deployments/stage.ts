@@ -1,8 +1,12 @@
-import type { Books } from './books.js';
+import type { SimDisk } from '../disk.js';
+import { type Books, hasKey } from './books.js';
+import type { Disaster } from './cases.js';
 import type { Clients, Judges } from './clients.js';
-import { hasKey } from './data-judge.js';
 import type { Recipes } from './recipes.js';
 import type { Site } from './site.js';
+
+/** Until the operator comes, and how long a machine that has booted is left to its supervisor. */
+const UNATTENDED_MS = [11_000, 15_000] as const;
 
 /** All that takes part in a case. */
 export interface Stage {
@@ -11,6 +15,19 @@ export interface Stage {
   readonly judges: Judges;
   readonly clients: Clients;
   readonly recipes: Recipes;
+  /** A copy of the first machine's disk from before the others were added, if the case needs one. */
+  loneDisk?: SimDisk;
+}
+
+export async function leaveAlone({ site, judges }: Stage): Promise<void> {
+  await site.scheduler.sleep(site.dice.between(...UNATTENDED_MS));
+  await site.insist('the second judge', () => judges.service.isSatisfied);
+}
+
+/** The timelines that have begun so far are the old ones. */
+export function limitWrites({ writes }: Disaster, { books, clients }: Stage): void {
+  const old = new Set(books.timelines);
+  clients.writesOn = (timeline) => ['both', old.has(timeline) ? 'old' : 'new'].includes(writes);
 }
 
 /** All machines are members of the wanted cluster, serve and are ready. They and the backup have its last write. */
