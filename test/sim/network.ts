@@ -218,6 +218,7 @@ interface KnownPeer {
   /** The transport whose stream is open. Its headers came once, when it was opened. */
   streaming?: SimTransport | undefined;
   hasStreamed?: boolean;
+  hasToldRemoval?: boolean;
 }
 
 /** Raft's messages in the form they have on the wire, without the wire. */
@@ -413,6 +414,7 @@ class SimTransport implements RaftTransport {
       if (!isReached && peer.isMember && target?.handler && !target.life.isHeld)
         this.#call(id, peer, target.handler);
       this.#dial(id, peer, target?.life.isHeld ? peer.streaming : target?.transport);
+      if (isReached && !target.life.isHeld) this.#hearRemoval(id, peer, target.transport);
       if (!isReached) peer.activeSinceMs = undefined;
       else peer.activeSinceMs ??= this.#life.nowMs();
       if (this.#network.refuses(this.#host, peer.host)) this.#handlers.connectionRefused?.(id);
@@ -428,6 +430,16 @@ class SimTransport implements RaftTransport {
     const isListed = target.#peers.get(memberId)?.isMember === true;
     if (isListed && target.#options.clusterId === clusterId) this.#openStream(id, peer, target);
     this.#handlers.introduced?.(id, target.#handlers.label?.(), []);
+  }
+
+  /** A member that has removed this one closes its stream, and answers the next attempt with 410. That is the last. */
+  #hearRemoval(id: NodeId, peer: KnownPeer, target: SimTransport | undefined): void {
+    if (!peer.isMember || peer.hasToldRemoval || target === undefined || target.#isStopped) return;
+    const { clusterId, memberId } = this.#options;
+    if (target.#options.clusterId !== clusterId || !target.#handlers.isRemoved(memberId)) return;
+    peer.hasToldRemoval = true;
+    this.#handlers.introduced?.(id, target.#handlers.label?.(), []);
+    this.#handlers.removedFromCluster(id);
   }
 
   #openStream(id: NodeId, peer: KnownPeer, target: SimTransport): void {
