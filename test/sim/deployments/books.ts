@@ -110,6 +110,8 @@ export interface Data {
   members?: readonly Listed[];
   /** It is a copy on another machine, which must not take part beside its original. */
   isClone?: boolean;
+  /** It has taken the place of data with which its member has served. */
+  isRestoredAgain?: boolean;
   /** Set while it is an older copy that has not caught up: the writes that it has for sure. */
   olderKeys?: ReadonlySet<string> | undefined;
 }
@@ -186,8 +188,8 @@ export class Books {
     return this.#begin('restore', undefined, token);
   }
 
-  noteRestored(machine: SimMachine, timeline: Timeline, olderKeys?: Data['olderKeys']): void {
-    Object.assign(this.#dataOn(machine.disk) ?? {}, { timeline, olderKeys });
+  noteRestored(machine: SimMachine, timeline: Timeline, changes: Data = {}): void {
+    Object.assign(this.#dataOn(machine.disk) ?? {}, { timeline }, changes);
   }
 
   /** The operator accepts the loss of what comes after this entry. */

@@ -236,6 +236,7 @@ function additions(deployment: Deployment): Story[] {
   ]);
 }
 
+/** Not for pairs: docs/witness.md forbids older copies of disks. */
 const repetitions = (deployment: Deployment): Story[] =>
   REPETITIONS.map((recipe) => ({ deployment, disasters: [{ fates: allUp(deployment), recipe }] }));
 
@@ -278,7 +279,7 @@ const unseenReturns = (deployment: Deployment): Story[] =>
 
 const STORIES: readonly Story[] = [
   ...(['kubeadm init', 'kubeadm join', 'unit'] as const).flatMap(additions),
-  ...(['kubeadm join', 'unit', 'unit with a witness', 'chart'] as const).flatMap(repetitions),
+  ...(['kubeadm join', 'unit', 'chart'] as const).flatMap(repetitions),
   ...REVERTS,
   ...(['kubeadm upgrade', 'unit', 'chart'] as const).flatMap(staggeredCopies),
   ...(['kubeadm join', 'unit'] as const).flatMap(unseenReturns),

@@ -5,6 +5,8 @@ import { type Logger, silentLogger } from '../../../src/base/logger.js';
 import { BlankPeerHandler } from '../../../src/http/index.js';
 import type { Message } from '../../../src/raft/index.js';
 import { BootstrapError } from '../../../src/server/errors.js';
+import type { KnownPeer } from '../../../src/start/peer-timelines.js';
+import { StopReasons } from '../../../src/start/stop-reasons.js';
 import { TimelineGuard } from '../../../src/start/timeline-guard.js';
 import { TimelineKeeper } from '../../../src/start/timeline-keeper.js';
 import { runCommand } from '../../support/command.js';
@@ -14,19 +16,22 @@ import { all, instead, methodOf, type Plant } from '../planted/plant.js';
 import { ALL_CASES, describeCase } from './cases.js';
 import { playCase } from './play.js';
 
-/** Primes, so that the sample has every recipe and fate. */
-const STRIDE = sized({ quick: 199, full: 13, long: 1 });
+/** Primes, so that the samples have every recipe and fate. */
+const STRIDE = sized({ quick: 419, full: 29, long: 2 });
 
-test(`one case in ${STRIDE} ends in one healthy cluster`, async () => {
-  const program = join(import.meta.dirname, 'main.js');
-  const { exitCode, stdout, stderr } = await runCommand(
-    process.execPath,
-    ['--enable-source-maps', program, `--part=1/${STRIDE}`],
-    { timeoutMs: 0 },
-  );
-  assert.equal(exitCode, 0, stdout + stderr);
-  assert.equal(stdout, `${Math.ceil(ALL_CASES.length / STRIDE)} cases, 0 failed\n`);
-});
+for (const [at, flags] of [[], ['--random-clocks']].entries()) {
+  const options = [`--part=${at + 1}/${STRIDE}`, ...flags];
+  test(`each case of ${options.join(' ')} ends in one healthy cluster`, async () => {
+    const program = join(import.meta.dirname, 'main.js');
+    const { exitCode, stdout, stderr } = await runCommand(
+      process.execPath,
+      ['--enable-source-maps', program, ...options],
+      { timeoutMs: 0 },
+    );
+    assert.equal(exitCode, 0, stdout + stderr);
+    assert.equal(stdout, `${Math.ceil((ALL_CASES.length - at) / STRIDE)} cases, 0 failed\n`);
+  });
+}
 
 const exists = methodOf(TreeDisk.prototype, 'exists');
 
@@ -50,6 +55,26 @@ const trustingEmptyMembers = instead(TimelineGuard.prototype, 'admit', {
     });
   },
 });
+
+const checkRemoval = methodOf(StopReasons.prototype, 'checkRemoval');
+const checkCall = methodOf(StopReasons.prototype, 'checkCall');
+/** A member believes a claim of its removal from an id that it does not list. */
+const UNLISTED_ID = 1n;
+
+const stoppingFor = (isReason: (peer: KnownPeer) => boolean | undefined): Plant =>
+  instead(StopReasons.prototype, 'checkRemoval', {
+    value(this: StopReasons, peer: KnownPeer) {
+      if (isReason(peer)) this.removedBy(UNLISTED_ID);
+      else checkRemoval.call(this, peer);
+    },
+  });
+
+const takingCallersFor = (role: 'leaders' | 'candidates'): Plant =>
+  instead(StopReasons.prototype, 'checkCall', {
+    value(this: StopReasons, caller: KnownPeer) {
+      checkCall.call(this, caller, role === 'leaders');
+    },
+  });
 
 /** `joinCluster` is no method, so its warning becomes the refusal that etcd has in that place. */
 const refusingOldLists: Logger = {
@@ -80,7 +105,7 @@ const PLANTED: Readonly<Record<string, Bug>> = {
   },
   'members that forget their removal serve old data': {
     cases: /^unit(?!, backup)[,;](?=.*kept up)(.*kept (off|paused|cut off)){2}.*writes: n/,
-    verdict: /which had to yield to the force/,
+    verdict: /had to stop: removed/,
     plant: overlooking('removed'),
   },
   'a replaced member that insists on its old list never joins': {
@@ -100,6 +125,33 @@ const PLANTED: Readonly<Record<string, Bug>> = {
     cases: /^unit(?!, aged).* 2\d+ ms late/,
     verdict: /has mixed in the data of/,
     plant: trustingEmptyMembers,
+  },
+  'members that yield to a restore stop a healthy cluster': {
+    cases: /^unit.*over a trial restore/,
+    verdict: /stops for good without a reason/,
+    plant: stoppingFor(
+      ({ isOther, answer }) => isOther && answer?.standing.timeline?.kind === 'restore',
+    ),
+  },
+  'members that obey any removal stop for a forced clone': {
+    cases: /^unit.*over a forced clone/,
+    verdict: /stops for good without a reason/,
+    plant: stoppingFor(({ answer }) => answer?.standing.history?.hasRemovedAsker),
+  },
+  'a majority that ignores its removal serves beside the forced member': {
+    cases: /^unit.*go on, returning unseen, writes: both/,
+    verdict: /had to stop: removed/,
+    plant: instead(StopReasons.prototype, 'checkRemoval', { value() {} }),
+  },
+  'a reverted member that obeys a candidate leaves nobody who serves': {
+    cases: /kept off, gone.*copied before it grew/,
+    verdict: /stops for good without a reason/,
+    plant: takingCallersFor('leaders'),
+  },
+  'a reverted member that ignores its leader serves old data': {
+    cases: /kept up, kept up.*copied before it grew/,
+    verdict: /had to stop: old copy/,
+    plant: takingCallersFor('candidates'),
   },
 };
 

@@ -72,9 +72,12 @@ export class Mishaps {
     await recipes.stop(machine);
     site.note(`${machine.name} is restored again`);
     await restoreOn(machine, snapshot, site.machines);
-    books.noteRestored(machine, timeline, olderKeys);
+    books.noteRestored(machine, timeline, { olderKeys, isRestoredAgain: true });
+    site.hasOlderCopy ||= !isLeader;
     site.boot(machine);
     await leaveAlone(this.#stage);
+    // As with etcd, a follower exits while its leader counts on the entries that it has lost.
+    if (!isLeader && machine.service === undefined) await recipes.moveLeader();
   }
 
   async #restore(

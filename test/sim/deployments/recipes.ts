@@ -57,6 +57,15 @@ export class Recipes {
     return this.#step(`stops ${machine.name}`, () => machine.disable());
   }
 
+  /** `kvorum move-leader`, if another voter serves. */
+  async moveLeader(): Promise<void> {
+    const serving = this.#site.voters.flatMap(({ service, server }) => (service && server) ?? []);
+    const leader = serving.find(({ isLeader }) => isLeader);
+    const next = serving.find((each) => each !== leader);
+    if (leader && next)
+      await this.#step('moves the leader', () => leader.leadership.moveTo(next.memberId));
+  }
+
   /** "The quorum is lost". Nothing is forced beside a leader, or while a majority has its data. */
   async regainQuorum(survivors: () => readonly SimMachine[]): Promise<void> {
     const site = this.#site;

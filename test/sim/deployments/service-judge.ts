@@ -26,6 +26,8 @@ export class ServiceJudge {
     this.#rule = rule;
     site.planListeners.push((machine, plan) => {
       if (plan !== 'set-aside' || this.#reasonOf(machine) || markOf(machine)) return;
+      // Such a pod has lost its data, and replaces itself.
+      if (books.dataOf(machine)?.isRestoredAgain) return;
       site.judge(() => assert.fail(`${machine.life} sets its data aside without a reason`));
     });
   }
