@@ -466,6 +466,15 @@ export class KvorumServer {
     this.scope.setTimeout(() => void this.#stop(undefined).catch(() => {}), delayMs);
   }
 
+  async #confirmRemoval(): Promise<void> {
+    const { ownRemoval } = this.membershipChanges;
+    if (this.exclusion === undefined || !ownRemoval.isAwaited) return;
+    // The member's other queries end when it begins to stop.
+    await ownRemoval.confirm(
+      new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, this.dependencies),
+    );
+  }
+
   /**
    * The WAL of a removed member may lack its removal. Without this mark, two such members could restart
    * while the others are unreachable, and elect each other.
@@ -495,6 +504,7 @@ export class KvorumServer {
   }
 
   async #shutDown(cause: Error | undefined): Promise<void> {
+    const confirmed = this.#confirmRemoval();
     // 1. Timers and waits end, nothing new is proposed, and no other member is asked.
     this.scope.close();
     this.queries.close();
@@ -504,6 +514,8 @@ export class KvorumServer {
       () => this.raft.stop(),
       () => this.#markExclusion(),
       async () => await this.hooks?.stopping(),
+      // A client that has asked for this member's removal gets its answer before the sockets close.
+      () => confirmed,
       // 3. Compactions and checkpoints end.
       () => this.store.close(),
       // 4. The files are closed, each even if the one before has failed.

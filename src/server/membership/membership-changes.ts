@@ -22,6 +22,7 @@ import {
 } from './conf-change-proposals.js';
 import type { Leadership } from './leadership.js';
 import { learnerLimit } from './learner-limit.js';
+import { OwnRemoval } from './own-removal.js';
 import type { PromotionForwarder } from './promotion-forwarding.js';
 import {
   type ClusterHealth,
@@ -75,6 +76,7 @@ export interface Addition {
  * Raft accepts only one at a time.
  */
 export class MembershipChanges {
+  readonly ownRemoval: OwnRemoval;
   readonly #options: MembershipChangeOptions;
   readonly #dependencies: MembershipChangeDependencies;
   readonly #proposals: ConfChangeProposals;
@@ -86,6 +88,7 @@ export class MembershipChanges {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#proposals = new ConfChangeProposals(dependencies);
+    this.ownRemoval = new OwnRemoval(options.localId, dependencies.cluster);
   }
 
   /**
@@ -118,12 +121,13 @@ export class MembershipChanges {
         checkRemoval(this.#health(), id);
       }
     };
-    return this.#change({ kind: 'remove', id }, async () => {
+    const removal = this.#change({ kind: 'remove', id }, async () => {
       check();
       await leadership.takeFrom(id);
       // The transfer may have taken seconds, so check again.
       check();
     });
+    return id === this.#options.localId ? this.ownRemoval.resultOf(removal) : removal;
   }
 
   /**
