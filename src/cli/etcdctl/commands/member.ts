@@ -5,6 +5,7 @@ import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
 import { isSerializable } from './get.js';
 import { promoteWhenInSync } from './learner.js';
+import { connectForChange } from './member-endpoint.js';
 import {
   announce,
   badArguments,
@@ -56,7 +57,7 @@ const add: Command = {
     const urls = peerUrls(invocation);
     const isPromoted = invocation.options.boolean('auto-promote');
     const isLearner = invocation.options.boolean('learner') || isPromoted;
-    const connection = await session.connect();
+    const connection = await connectForChange(session);
     checkUrls(urls);
     const id = await announce(session, connection, { name, urls, isLearner });
     if (isPromoted) await promoteAndReport(session, connection, id);
@@ -86,7 +87,7 @@ function changeOf(
         `bad member ID arg (${reason}), expecting ID in Hex`;
       const id = parseHex(text, false, describe);
       if (name === 'update') peerUrls(invocation);
-      const connection = await session.connect();
+      const connection = await connectForChange(session, name === 'remove' ? id : undefined);
       const response = await call(connection, id, invocation, session);
       session.print({ kind: 'memberChange', change, id, response });
     },

@@ -5,6 +5,7 @@ import type { Command } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
 import { whenHealthy } from './learner.js';
+import { connectToAnother } from './member-endpoint.js';
 import {
   announce,
   badArguments,
@@ -54,25 +55,6 @@ function lostMember(text: string, urls: readonly string[], members: readonly Mem
   return lost;
 }
 
-/** A removed member stops and answers no further calls, so connect to another one. */
-async function connectToAnother(session: Session, lost: Member): Promise<Connection> {
-  for (const endpoint of await session.endpoints()) {
-    try {
-      const connection = await session.connect([endpoint]);
-      const { header } = await connection.unary(
-        Cluster.methods.memberList,
-        {},
-        session.commandTimeoutMs,
-      );
-      if (header !== undefined && header.memberId !== lost.id) return connection;
-      connection.close();
-    } catch {
-      // Try the next one.
-    }
-  }
-  throw badArguments('only the member to be replaced responds: set --endpoints to the others');
-}
-
 export const replace: Command = {
   usage: 'member replace <name or memberID> --peer-urls=<urls>',
   summary: 'replaces a lost member',
@@ -93,7 +75,9 @@ export const replace: Command = {
     );
     const lost = lostMember(text, urls, members);
     const isLostOne = header?.memberId === lost.id;
-    const connection = isLostOne ? await connectToAnother(session, lost) : first;
+    const connection = isLostOne ? await connectToAnother(session, header, timeoutMs) : first;
+    if (connection === undefined)
+      throw badArguments('only the member to be replaced responds: set --endpoints to the others');
     const { id } = lost;
     const name = lost.name || hexId(lost);
     const response = await connection.unary(Cluster.methods.memberRemove, { id }, timeoutMs);
