@@ -43,7 +43,7 @@ export const CATALOG = {
   ),
   other_history: critical(
     'Members of another timeline have other data, and are ignored',
-    `One side was restored, forced or bootstrapped without the other. Decide which data to keep. \`kvorum status --cluster\` prints the steps: ${TWO_TIMELINES}`,
+    `One side was restored, forced, bootstrapped or started from old disks. Both may accept writes: keep clients away from all but one. \`kvorum status --cluster\` prints the steps: ${TWO_TIMELINES}`,
   ),
   no_quorum: critical(
     'Too few members are reached for a quorum',

@@ -178,9 +178,10 @@ export class Findings {
       isStarting && OF_THE_START.has(finding.name) ? finding : { ...finding, detail: '' };
     return {
       ...rest,
-      position: position.logEnd
-        ? position
-        : { ...position, others: position.others.map(withoutName) },
+      position:
+        position.logEnd || isStarting
+          ? position
+          : { ...position, peerUrls: [], others: position.others.map(withoutName) },
       findings: findings.map(withoutDetail),
       notices: notices.map(withoutDetail),
       members: members.map((member) => ({ ...member, name: '', release: '', uiUrls: [] })),

@@ -117,6 +117,7 @@ export function positionOf(server: GuardedServer, found: Found): Position {
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
     timeline: shownTimeline(cluster.timeline),
+    peerUrls: [...server.options.advertisePeerUrls],
     others: othersOf(server),
     lacksEntriesOf: heldBackBy === undefined ? '' : formatId(heldBackBy),
   };

@@ -199,15 +199,21 @@ test('one machine is restored, and the others join it', { skip: UNLESS_FULL }, a
 });
 
 /** Restores the third of three members alone from a snapshot. Each side then writes the key `side`. */
-async function splitCluster(cleanup: Cleanup): Promise<[Machine, Machine, Machine]> {
+async function splitCluster(
+  cleanup: Cleanup,
+  areOthersDown = false,
+): Promise<[Machine, Machine, Machine]> {
   const [first, second, third] = await startCluster(cleanup);
   await third.run('kvorum snapshot save backup.db');
+  const down = areOthersDown ? [first, second] : [];
+  for (const { run } of down) await run('systemctl stop etcd');
   await third.run(LOSE_DISK);
   await third.run(
     'etcdutl snapshot restore backup.db --data-dir /var/lib/etcd/default --name master3 ' +
       `--initial-cluster master3=${third.peerUrl} --initial-advertise-peer-urls ${third.peerUrl}`,
   );
   await third.run('systemctl start etcd');
+  await Promise.all(down.map(({ run }) => run('systemctl start etcd')));
   for (const { name, run } of [first, third]) await run(`kvorum put side ${name}`);
   return [first, second, third];
 }
@@ -266,6 +272,43 @@ test('of two timelines, the printed steps keep the restored one', {
   await settle(first, third, [first, second]);
   await assertKept(third, [first, second, third]);
 });
+
+test('the printed steps keep a majority that has gone on from old copies of its disks', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const all = await startCluster(context);
+  const [first, second, third] = all;
+  const onEach = (machines: readonly Machine[], script: string) =>
+    Promise.all(machines.map(({ run }) => run(script)));
+  await onEach([first, second], 'systemctl stop etcd; cp -a /var/lib/etcd/default copy');
+  await onEach([first, second], 'systemctl start etcd');
+  await third.run(`kvorum put side ${third.name}`);
+  await onEach(all, 'systemctl stop etcd');
+  await onEach(
+    [first, second],
+    `${LOSE_DISK}; mv copy /var/lib/etcd/default; systemctl start etcd`,
+  );
+  await first.run(`kvorum put side ${first.name}`);
+  await third.run('systemctl start --no-block etcd');
+  await settle(first, first, [third]);
+  await assertKept(first, all);
+});
+
+for (const side of ['old majority', 'restored member'])
+  test(`an old majority returns beside a restore: both report it, and the steps keep the ${side}`, {
+    skip: UNLESS_FULL,
+  }, async (context) => {
+    const all = await splitCluster(context, true);
+    const [first, second, third] = all;
+    for (const { name, attempt } of all)
+      await waitUntil(`a critical finding at ${name}`, async () => {
+        const { exitCode, stdout } = await attempt('kvorum status --check');
+        return exitCode === 2 && stdout.includes('CRITICAL other_history');
+      });
+    const kept = side === 'old majority' ? first : third;
+    await settle(first, kept, kept === first ? [third] : [first, second]);
+    await assertKept(kept, all);
+  });
 
 /** Gives the machine the certificates and users of the page about security. */
 async function startSecured(shell: Shell): Promise<void> {

@@ -108,6 +108,17 @@ test('members that have created a new cluster at the old addresses do not count'
   assert.deepEqual(ignored.map(({ name }) => name).sort(), ['b', 'c']);
 });
 
+test('without a login, a member shows its peer URLs only at the client port, while it starts', async () => {
+  const { cluster } = await start(ONE);
+  const server = serverOf(cluster.a);
+  const findings = new Findings({ server, logger: silentLogger });
+  const shown = () =>
+    [true, false].map((isClientPort) => findings.publicReport(isClientPort).position.peerUrls);
+  assert.deepEqual(shown(), [['http://a:2380'], []]);
+  await server.ready;
+  assert.deepEqual(shown(), [[], []]);
+});
+
 test('a follower that reaches only its leader has a quorum', async () => {
   const { cluster, finds, leader, follower } = await start({ names: [...'abcde'] });
   assert.equal(await finds([]), '5 of 5 members; writes survive 2 losses');

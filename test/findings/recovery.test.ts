@@ -29,6 +29,7 @@ function survivor(id: string, term = 2, index = 9, more: Partial<Position> = {})
       members: listed(),
       logEnd,
       timeline: undefined,
+      peerUrls: [],
       others: [],
       lacksEntriesOf: '',
       ...more,

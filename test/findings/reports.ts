@@ -26,7 +26,7 @@ export function answer(id: string, differences: Differences = {}): EndpointRepor
   }));
   const position = {
     ...{ clusterId: '7', memberId: id, leaderId: 'a', members, logEnd: undefined },
-    ...{ timeline: timeline('old'), others: [], lacksEntriesOf: '', ...more },
+    ...{ timeline: timeline('old'), peerUrls: [], others: [], lacksEntriesOf: '', ...more },
   };
   const header = { clusterId: BigInt(position.clusterId), memberId: BigInt(`0x${id}`) };
   const leader = BigInt(`0x0${position.leaderId}`);

@@ -103,7 +103,7 @@ test('one side alone gives its own steps, and says where to get the others', () 
 
 test('a side without a quorum is forced, and only as a step of its choice', () => {
   const text = ofCluster(answer('a', { ...MEETS_C, ...leaderless('a') }), restoredC);
-  const [, ours = ''] = stepsIn(text).join('\n').split('\n\n');
+  const [, , ours = ''] = stepsIn(text).join('\n').split('\n\n');
   assert.match(
     ours,
     /^To keep the data of a .*1\. Stop c .*a has the newest log.*\n--force-new-cluster-once=a@2.9\n/s,

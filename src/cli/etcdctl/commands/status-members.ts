@@ -8,6 +8,7 @@ export interface NamedMember {
   /** Empty until the member has started. */
   readonly name: string;
   readonly clientUrls: readonly string[];
+  readonly isLearner?: boolean;
   /** The list of a survivor has none. */
   readonly peerUrls?: readonly string[];
 }

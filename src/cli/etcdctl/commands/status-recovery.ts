@@ -2,6 +2,7 @@
 import type { FindingName } from '../../../findings/catalog.js';
 import type { ListedMember, LogEnd, Position } from '../../../proto/generated/kvorumpb.js';
 import type { EndpointReport, Recovery } from '../output/result.js';
+import type { Answer, Side } from './status-sides.js';
 import { compareTimelines, ignores, lists } from './status-timelines.js';
 
 type Survivor = ListedMember & LogEnd & Pick<Position, 'members' | 'lacksEntriesOf'>;
@@ -59,6 +60,24 @@ export function recoveryOf(
     notAsked: missing.map(({ id, name }) => name || id).sort(),
     lacking: learner && lacking.map(({ name }) => name).sort(),
   };
+}
+
+/**
+ * Like {@link recoveryOf}, but the survivor is never one of a rival side. Of those, only a leader
+ * that has removed `own` matters (see {@link countsFor}).
+ */
+export function recoveryBeside(
+  rivals: readonly Side[],
+  own: Answer,
+  reports: readonly EndpointReport[],
+): Recovery | undefined {
+  const leftOut = rivals
+    .flat()
+    .filter((other) => other.leaderId !== other.memberId || lists(other, own));
+  return recoveryOf(
+    own.report,
+    reports.filter((each) => !leftOut.some(({ report }) => report === each)),
+  );
 }
 
 function newestFirst(positions: readonly Position[]): Survivor[] {

@@ -16,8 +16,9 @@ import type { Session } from '../session.js';
 import { LIST_PROBLEM } from './endpoint.js';
 import { compareClusters } from './status-clusters.js';
 import { matchMembers, memberIdOf, type NamedMember } from './status-members.js';
-import { recoveryOf } from './status-recovery.js';
+import { recoveryBeside } from './status-recovery.js';
 import { settlementOf } from './status-settlement.js';
+import { rivalsOf, sidesOf } from './status-sides.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
@@ -188,17 +189,27 @@ export function withSteps(
   members: readonly NamedMember[],
   isCluster: boolean,
 ): EndpointReport[] {
+  // An earlier kvorum gives the same advice with and without a quorum.
   const reports = answers.map((report) => ({
     ...report,
-    // An earlier kvorum gives the same advice with and without a quorum.
     findings: withUsableAdvice(report.findings),
+  }));
+  const sides = sidesOf(reports, members);
+  return reports.map((report) => {
+    const side = sides.find((each) => each.some((answer) => answer.report === report));
+    if (side === undefined) return report;
+    const rivals = rivalsOf(side, sides);
     // Without --cluster, a member that nobody has tried to ask may have a leader.
-    recovery: isCluster ? recoveryOf(report, answers) : undefined,
-  }));
-  return reports.map((report) => ({
-    ...report,
-    settlement: settlementOf(report, reports, members),
-  }));
+    const recoveries = new Map(
+      isCluster ? side.map((own) => [own.report, recoveryBeside(rivals, own, reports)]) : [],
+    );
+    const first = [...recoveries.values()].find(Boolean);
+    return {
+      ...report,
+      recovery: recoveries.get(report),
+      settlement: settlementOf(side, rivals, members, first),
+    };
+  });
 }
 
 /** A call that finds no connection only runs into its deadline. The connection knows why. */

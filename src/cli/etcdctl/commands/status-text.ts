@@ -2,11 +2,11 @@
 import { escapeInvisible } from '../../../base/invisible.js';
 import type { Finding } from '../../../findings/catalog.js';
 import type { StatusResponse } from '../../../proto/generated/etcdserverpb.js';
-import type { EndpointReport, EndpointStatus, Recovery } from '../output/result.js';
+import type { EndpointReport, EndpointStatus } from '../output/result.js';
 import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
+import { settlementLines } from './status-choices.js';
 import { recoveryLines } from './status-recovery.js';
-import { settlementLines } from './status-settlement.js';
 import { NOT_SERVING } from './status-survey.js';
 import { timelineText } from './status-timelines.js';
 
@@ -80,11 +80,9 @@ function steps(reports: readonly EndpointReport[]): string[][] {
   const settlements = merge(reports, ({ settlement }) => (settlement ? [settlement] : [])).map(
     ({ item }) => item,
   );
-  // Where there are two timelines, force is a step of one choice, and must not come before it.
-  const isSettled = (recovery: Recovery): boolean =>
-    settlements.some((each) => each.recovery?.forceNewClusterOnce === recovery.forceNewClusterOnce);
-  const recoveries = merge(reports, ({ recovery }) =>
-    recovery && !isSettled(recovery) ? [recovery] : [],
+  // A side's choice says how to force it. Printed on its own, that advice would skip stopping the other side.
+  const recoveries = merge(reports, ({ recovery, settlement }) =>
+    recovery && !settlement ? [recovery] : [],
   );
   const hasRecovery = reports.some(({ recovery }) => recovery);
   return [

@@ -80,23 +80,27 @@ export type Recovery = {
   readonly lacking?: readonly string[] | undefined;
 };
 
-/** How to keep one timeline, and give up the others that its members have met. */
+/** How the operator finds a member. One of the two may be empty. */
+export type Place = { readonly name: string; readonly peerUrls: readonly string[] };
+
+/** How to keep one side, and give up the others. */
 export type Settlement = {
-  /** Its id; empty if it has none. */
+  /** Its timeline id; empty if it has none. Another side may have the same. */
   readonly timeline: string;
   /** Its members that have answered. */
   readonly keep: readonly string[];
-  /** The members of other timelines; empty if the answers are restricted. A name may be empty. */
-  readonly stop: readonly {
-    name: string;
-    peerUrls: readonly string[];
-    timeline: string | undefined;
-  }[];
-  /** Where to run the commands; undefined without a quorum. */
+  /** The members of other sides; empty if the answers are restricted. */
+  readonly stop: readonly (Place & { timeline: string | undefined })[];
+  readonly hasQuorum: boolean;
+  /** Where to run the commands; undefined unless a voter with a quorum has answered. */
   readonly endpoint: string | undefined;
-  /** For each member of `stop`, the command that lets it join. Empty without a quorum. */
+  /** Its learners, which keep other members from joining. */
+  readonly learners: readonly string[];
+  /** These let the members of `stop` join. Empty without a quorum, or if a URL is unknown. */
   readonly commands: readonly string[];
   readonly recovery: Recovery | undefined;
+  /** The choices for the sides of which no member has answered. */
+  readonly notAsked: readonly { keep: readonly Place[]; stop: readonly Place[] }[];
 };
 
 export interface EndpointHash {
