@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import type { Timeline } from '../../src/base/timeline.js';
 import { processTerminal, runEtcdctl } from '../../src/cli/etcdctl.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -12,7 +13,7 @@ import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot, testDataPath } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 import { COMMITS } from './project.js';
-import { readStoreState, UNFINISHED_STATES } from './store-state.js';
+import { readStoreState, STORED_STATES, statesOf } from './store-state.js';
 
 /** What the commit that wrote the data has answered: see test/data/promises/make.mjs. */
 interface Recorded {
@@ -54,6 +55,20 @@ async function assertAnswers(member: Member, { login, answers, compacted }: Reco
   const reader = ['--user=reader:letmein'];
   assert.equal(await etcdctl(member, reader, 'get /range/a'), '/range/a\nagain\n');
   assert.match(await etcdctl(member, reader, 'get /history'), /permission denied/);
+}
+
+/** Undefined if the directory is of a commit without timeline ids. */
+function storedTimelineId(dataDirectory: string): string | undefined {
+  const path = join(dataDirectory, 'member/timeline');
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).timeline?.id : undefined;
+}
+
+function timelineOf({ peerUrl }: Member): Promise<Timeline> {
+  return waitUntil('a timeline id', async () => {
+    const response = await fetch(`${peerUrl}/kvorum/standing`);
+    const { timeline } = (await response.json()) as { timeline?: Timeline | null };
+    return timeline?.id ? timeline : undefined;
+  });
 }
 
 /** All answers are the same, also after a write and a restart. */
@@ -117,6 +132,28 @@ async function assertMoved(t: TestContext, dir: string, recorded: Recorded): Pro
   }
 }
 
+/** `a` refuses each start until its operator runs the command in the message. Then both serve their own data. */
+async function assertYielded(t: TestContext, dir: string, recorded: Recorded): Promise<void> {
+  workIn(t, dir);
+  const start = (name: string): Promise<Member> => {
+    const flags = [`--listen-peer-urls=unix://${name}:1`];
+    return startMember(t, { name, dataDirectory: join(dir, name), flags });
+  };
+  const mark = join(dir, 'a/member/removed');
+  const reason = readFileSync(mark, 'utf8').trim();
+  assert.match(reason, /restore/);
+  for (let count = 0; count < 2; count++) {
+    await assert.rejects(start('a'), ({ message }: Error) =>
+      ['ended with code 1', reason, `rm ${mark}`].every((words) => message.includes(words)),
+    );
+  }
+  execFileSync('rm', [mark]);
+  for (const member of await Promise.all(['a', 'b'].map(start))) {
+    assert.equal(await etcdctl(member, recorded.login, 'get yielded'), 'yielded\nyes\n');
+    await assertAnswers(member, recorded);
+  }
+}
+
 /** A new cluster gets the keys and values; their revisions and leases are its own. */
 async function assertImported(t: TestContext, file: string, { answers }: Recorded): Promise<void> {
   const member = await startMember(t);
@@ -159,6 +196,9 @@ for (const commit of COMMITS) {
     execFileSync('tar', ['-xzf', testDataPath('promises', commit, 'data.tar.gz'), '-C', dir]);
     const recorded: Recorded = JSON.parse(readFileSync(at('answers.json'), 'utf8'));
     assert.ok(Object.keys(recorded.answers).length > 15);
+    // The starts below change these files.
+    const timelineId = storedTimelineId(at('stopped'));
+    const hasPurgeMark = existsSync(at('defragmented/member/backend/PURGES'));
 
     await t.test('the store of a member without its log', async (t) => {
       await etcdutl(
@@ -202,11 +242,32 @@ for (const commit of COMMITS) {
     await t.test('the export file', (t) => assertImported(t, at('export.jsonl'), recorded));
     // The fourth has data format 2, which leaves no work for later.
     if (commit === COMMITS[3]) return;
-    for (const [name, { title, state }] of Object.entries(UNFINISHED_STATES)) {
+    for (const name of statesOf(commit)) {
+      const { title, state } = STORED_STATES[name];
       await t.test(title, async (t) => {
         assert.deepEqual(await readStoreState(t, at(name)), state);
         await assertFinished(t, at(name), JSON.parse(readFileSync(at(`${name}.json`), 'utf8')));
       });
     }
+    // The fifth has neither timeline ids nor traces of purges.
+    if (commit === COMMITS[4]) return;
+    assert.ok(timelineId && hasPurgeMark);
+    await t.test('a member keeps its timeline, and a restore descends from it', async (t) => {
+      const timelineIn = async (name: string): Promise<Timeline> => {
+        const member = await startMember(t, { dataDirectory: at(name) });
+        return timelineOf(member).finally(() => member.kill());
+      };
+      for (const name of ['stopped', 'killed']) {
+        assert.equal((await timelineIn(name)).id, timelineId, name);
+      }
+      for (const name of ['of-snapshot', 'of-backup']) {
+        assert.deepEqual((await timelineIn(name)).ancestors, [timelineId], name);
+      }
+    });
+    // No other commit yields to a restore.
+    if (commit !== 'cf445dfd') return;
+    await t.test('a member that has yielded to a restore stays stopped', (t) =>
+      assertYielded(t, at('yielded'), recorded),
+    );
   });
 }

@@ -34,7 +34,7 @@ const USUAL: StoreState = {
 };
 
 /** By the name of the stored directory. */
-export const UNFINISHED_STATES: Readonly<Record<string, { title: string; state: StoreState }>> = {
+export const STORED_STATES = {
   listed: {
     title: 'a directory with listed deletions',
     state: { ...USUAL, hasListedDeletions: true },
@@ -51,7 +51,17 @@ export const UNFINISHED_STATES: Readonly<Record<string, { title: string; state: 
     title: 'a directory with the filler of its migration',
     state: { ...USUAL, hasFiller: true },
   },
-};
+  defragmented: {
+    title: 'a directory with the traces of a purge',
+    state: { ...USUAL, deletedKey: 'gone' },
+  },
+} satisfies Record<string, { title: string; state: StoreState }>;
+
+/** Only early 0.3.0 purges in a physical compaction, and migrates with a filler. */
+export const statesOf = (commit: string): (keyof typeof STORED_STATES)[] =>
+  commit === '0a10b94b'
+    ? ['listed', 'purged', 'migrating', 'separating']
+    : ['listed', 'defragmented'];
 
 export async function readStoreState(cleanup: Cleanup, dataDirectory: string): Promise<StoreState> {
   const backend = join(dataDirectory, 'member/backend');

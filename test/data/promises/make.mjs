@@ -127,6 +127,32 @@ async function makeMoved() {
   await Promise.all(moved.map(kill));
 }
 
+/** Two members, of which `a` has yielded to a restore at the address of `b`. The stored `b` was down meanwhile. */
+async function makeYielded() {
+  const otherUrl = 'http://127.0.0.1:23812';
+  const own = (name) => [
+    ...[`--name=${name}`, `--data-dir=yielded/${name}`, `--initial-advertise-peer-urls=unix://${name}:1`],
+    '--initial-cluster=a=unix://a:1,b=unix://b:1',
+  ];
+  const flags = (name, clientUrl) => [
+    ...[...own(name), `--listen-peer-urls=unix://${name}:1`],
+    ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],
+  ];
+  for (const name of ['a', 'b']) run('etcdutl', ['snapshot', 'restore', 'snapshot.db', ...own(name)]);
+  const members = await Promise.all([serve(flags('a', otherUrl)), serve(flags('b', url))]);
+  ctl('put yielded yes');
+  await Promise.all(members.map(kill));
+
+  const alone = ['--data-dir=restored', '--initial-cluster=b=unix://b:1'];
+  run('etcdutl', ['snapshot', 'restore', 'snapshot.db', ...own('b'), ...alone]);
+  const restored = await serve([...flags('b', url), ...alone]);
+  ctl('put restored yes');
+  const returned = launch('etcd', flags('a', otherUrl));
+  returned.stderr.resume();
+  await until(() => returned.exitCode !== null);
+  await kill(restored);
+}
+
 function ask(questions) {
   const answers = {};
   for (const question of questions) {
@@ -151,12 +177,16 @@ function record(name, questions, compacted) {
 }
 
 /** A compaction that drops the values and the tombstones of deleted keys. */
-async function makeCompacted(name, command) {
+async function makeCompacted(name, command, { defragments = false } = {}) {
   use('stopped');
   const member = await start(false);
   ctl(`${command} ${last - 1}`);
   // Without --physical, the answer comes before the deletions.
   await until(() => member.log.includes('finished scheduled compaction'));
+  if (defragments) {
+    ctl('defrag');
+    await until(() => member.log.includes('finished defragment'));
+  }
   record(name, questions, last - 1);
   await end(member, 'SIGTERM', name);
 }
@@ -250,10 +280,17 @@ while (hasBackup && !isBackedUp()) await setTimeout(500);
 await end(member, 'SIGTERM', 'stopped');
 if (hasWitness) await makePair();
 if (hasMoves) await makeMoved();
+const hasTimelineIds = existsSync(join(folder, 'stopped/member/timeline'));
+/** Only 0.3.0 with timeline ids yields to a restore. */
+const yields = run('kvorum', ['version']).includes('kvorum 0.3.0') && hasTimelineIds;
+if (yields) await makeYielded();
 /** From data format 3 on. */
 const isSplit = existsSync(join(folder, 'stopped/member/backend/metadata'));
-if (isSplit) {
-  await makeCompacted('listed', 'compaction');
+if (isSplit) await makeCompacted('listed', 'compaction');
+if (hasTimelineIds) {
+  await makeCompacted('defragmented', 'compaction --physical', { defragments: true });
+} else if (isSplit) {
+  // Only early 0.3.0 purges in a physical compaction, and migrates with a filler.
   await makeCompacted('purged', 'compaction --physical');
   await makeMigrating();
   await makeSeparating();
@@ -263,7 +300,9 @@ writeFileSync(join(folder, 'answers.json'), JSON.stringify({ login, compacted: 1
 const parts = ['answers.json', 'killed', 'stopped', 'snapshot.db', ...(hasBackup ? ['backup', 'backup.key'] : [])];
 if (hasWitness) parts.push('standby', 'pair');
 if (hasMoves) parts.push('moved', 'export.jsonl');
-if (isSplit) parts.push(...['listed', 'purged', 'migrating', 'separating'].flatMap((name) => [name, `${name}.json`]));
+if (yields) parts.push('yielded');
+const states = hasTimelineIds ? ['defragmented'] : ['purged', 'migrating', 'separating'];
+if (isSplit) parts.push(...['listed', ...states].flatMap((name) => [name, `${name}.json`]));
 execFileSync('find', ['.', '-name', 'LOG*', '-delete'], { cwd: folder });
 // The log is preallocated: zeros, which a sparse archive leaves out.
 execFileSync('find', ['.', '-size', '+1M', '-exec', 'fallocate', '--dig-holes', '{}', ';'], { cwd: folder });
