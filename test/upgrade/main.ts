@@ -1,17 +1,19 @@
 /**
- * Rolling upgrades of three members, from kvorum 0.3.0 and from etcd, under writers that check every acknowledged
- * write. It builds 0.3.0 from git history, which CI does not have. docs/testing.md lists what it needs.
+ * Rolling upgrades of three members, from 0.3.0, early 0.3.0 and etcd, under writers that check every acknowledged
+ * write. It builds both commits from git history, which CI does not have. docs/testing.md lists what it needs.
  *
  *   npm run test:upgrade
- *   npm run test:upgrade -- --earlier <directory>   takes the programs of 0.3.0 from there, and builds nothing
+ *   npm run test:upgrade -- --from <origin>         only from cf445dfd, 0a10b94b or etcd; may be repeated
+ *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
  *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, renameSync } from 'node:fs';
+import { existsSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { parseArgs } from 'node:util';
+import { KVORUM_VERSION } from '../../src/base/version.js';
 import { Cluster, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Ledger } from '../interop/ledger.js';
 import { peerHash } from '../interop/peer-hash.js';
@@ -29,8 +31,11 @@ import { repositoryRoot } from '../support/repository.js';
 import { seed } from '../support/seed.js';
 import { PATIENCE_MS, waitUntil } from '../support/wait.js';
 
-/** kvorum 0.3.0, the last version without timeline ids. */
-const EARLIER_COMMIT = '0a10b94b';
+/** By commit. "Versions" in docs/compatibility.md says what each lacks. */
+const PREDECESSORS = new Map([
+  ['cf445dfd', { name: 'kvorum 0.3.0', hasTimelineIds: true }],
+  ['0a10b94b', { name: 'early kvorum 0.3.0', hasTimelineIds: false }],
+]);
 const WRITERS = 3;
 /** With these, a member that misses a few hundred writes needs a snapshot. */
 const SHORT_LOG = ['--snapshot-count=100', '--snapshot-catchup-entries=20'];
@@ -43,13 +48,15 @@ const CAMPAIGNS_MS = 6000;
 class Release {
   readonly name: string;
   readonly isEtcd: boolean;
+  readonly hasTimelineIds: boolean;
   readonly server: Program;
   /** The minor version of the etcd that it is, or is compatible with. */
   readonly minor: number;
   readonly #directory: string;
 
-  constructor(name: string, directory: string) {
+  constructor(name: string, directory: string, { hasTimelineIds = false } = {}) {
     this.name = name;
+    this.hasTimelineIds = hasTimelineIds;
     this.isEtcd = name.startsWith('etcd');
     this.server = { ...programAt(join(directory, 'etcd')), label: name };
     this.minor = Number(etcdVersion(this.server).split('.')[1]);
@@ -67,7 +74,9 @@ class Release {
   }
 }
 
-const CURRENT = new Release('this kvorum', join(repositoryRoot, 'bin'));
+const CURRENT = new Release(`kvorum ${KVORUM_VERSION}`, join(repositoryRoot, 'bin'), {
+  hasTimelineIds: true,
+});
 
 interface Timeline {
   readonly id?: string;
@@ -75,7 +84,7 @@ interface Timeline {
 }
 
 interface Findings {
-  readonly findings?: readonly { readonly severity: string }[];
+  readonly findings?: readonly { readonly name: string; readonly severity: string }[];
   readonly position?: { readonly timeline?: Timeline };
 }
 
@@ -165,6 +174,17 @@ class Machine {
   /** Waits until a linearizable read succeeds. */
   async untilReadable(): Promise<void> {
     await waitUntil(`a read at ${this.name}`, () => orNothing(this.client.range('none/')));
+  }
+
+  async untilReported(name: string, severity: string): Promise<void> {
+    let answer: Findings = {};
+    await waitUntil(
+      () => `${this.name} to report ${name}: ${JSON.stringify(answer)}`,
+      async () => {
+        answer = await getJson<Findings>(`${this.clientUrl}/findings`);
+        return answer.findings?.some((each) => each.name === name && each.severity === severity);
+      },
+    );
   }
 
   async timeline(): Promise<Timeline> {
@@ -304,8 +324,11 @@ class Deployment {
     await this.verify();
   }
 
-  /** Starts a machine on the data from before a restore. It must not serve, and the others must go on. */
-  async assertKeptOut(machine: Machine): Promise<void> {
+  /**
+   * Starts a machine on the data from before a restore. It must not serve, and the others must go on.
+   * If it waits, it is left running.
+   */
+  async assertKeptOut(machine: Machine): Promise<'ends' | 'waits'> {
     let hasEnded = false;
     machine.launch().catch(() => {
       hasEnded = true;
@@ -319,9 +342,10 @@ class Deployment {
       assert.equal(await orNothing(write), undefined, `${machine.name} has acknowledged a write`);
       await this.progress(10);
     }
-    this.#test.diagnostic(`${machine.release.name} on old data ${hasEnded ? 'ends' : 'waits'}`);
     await this.verify();
-    await machine.stop();
+    const outcome = hasEnded ? 'ends' : 'waits';
+    this.#test.diagnostic(`${machine.release.name} on old data ${outcome}`);
+    return outcome;
   }
 
   /** Removes a machine that is stopped, and follows "Add the other machines" of docs/emergencies.md. */
@@ -383,6 +407,17 @@ class Deployment {
     );
   }
 
+  /** Upgrades these machines. They keep the id of their timeline, or get their first one. */
+  async upgrade(...machines: readonly Machine[]): Promise<Timeline> {
+    const hasId = machines.every(({ release }) => release.hasTimelineIds);
+    const before = hasId ? await this.commonTimeline(machines) : undefined;
+    await this.install(CURRENT, ...machines);
+    const timeline = await this.commonTimeline(machines);
+    if (before) assert.equal(timeline.id, before.id);
+    assert.equal(timeline.kind, before?.kind ?? 'upgrade');
+    return timeline;
+  }
+
   /** The upgrade is done: all three serve all keys on one timeline, with no critical finding, also after a restart. */
   async finish(): Promise<Timeline> {
     const timeline = await this.#assertHealthy();
@@ -421,7 +456,7 @@ interface Restore {
   readonly upgradedCount: 1 | 2;
   /** Whose `etcdutl` restores. The snapshot comes from a member of the other version. */
   readonly tool: 'old' | 'new';
-  /** The third member was down for a while before the snapshot, so the other two have committed an id. */
+  /** If the third member lacks ids, it is down for a while before the snapshot, so that the other two commit one. */
   readonly hasId?: true;
   /** The third member misses the restore, and returns with its old data. The others get this token. */
   readonly tokenWithoutThird?: string;
@@ -456,13 +491,15 @@ async function restoreHalfway(deployment: Deployment, restore: Restore): Promise
   const [first, second, third] = deployment.voters;
   const old = third.release;
   const upgraded = deployment.voters.slice(0, restore.upgradedCount);
+  let before = old.hasTimelineIds ? await deployment.commonTimeline(deployment.voters) : {};
   await deployment.install(CURRENT, ...upgraded);
   await deployment.lead(first);
+  await first.untilReported('mixed_versions', 'warning');
   for (const each of upgraded) {
-    assert.ok(!(await each.timeline()).id, `${each.name} has an id while an old member runs`);
+    const { id } = await each.timeline();
+    assert.equal(id || undefined, before.id, `${each.name} has a new id while an old member runs`);
   }
-  let before: Timeline = {};
-  if (restore.hasId) {
+  if (restore.hasId && !old.hasTimelineIds) {
     await third.stop();
     before = await deployment.commonTimeline(upgraded);
     await third.start();
@@ -475,24 +512,37 @@ async function restoreHalfway(deployment: Deployment, restore: Restore): Promise
   const restored = isThirdMissed ? [first, second] : deployment.voters;
   await deployment.restore(file, tool, restored, restore.tokenWithoutThird ?? FIRST_TOKEN);
   await deployment.progress();
-  if (isThirdMissed) {
-    await deployment.assertKeptOut(third);
-    third.release = CURRENT;
-    await deployment.assertKeptOut(third);
-    await deployment.addAgain(third);
-  }
+  if (isThirdMissed) await returnOnOldData(deployment, restore);
 
   await deployment.install(CURRENT, ...deployment.voters.filter(({ release }) => release === old));
   assert.notEqual((await deployment.finish()).id, before.id, 'a restore begins a timeline');
+}
+
+/** The third member has missed a restore. It is kept out before and after its upgrade, and is then added again. */
+async function returnOnOldData(deployment: Deployment, restore: Restore): Promise<void> {
+  const [first, , third] = deployment.voters;
+  await deployment.assertKeptOut(third);
+  await third.stop();
+  third.release = CURRENT;
+  const mark = join(third.dataDirectory, 'member/removed');
+  if (existsSync(mark)) {
+    assert.equal(await deployment.assertKeptOut(third), 'ends', 'it has yielded under 0.3.0');
+    rmSync(mark);
+  }
+  assert.equal(await deployment.assertKeptOut(third), 'waits', 'nobody yields to a restore');
+  // With another token, the restored members are another cluster.
+  if (restore.tokenWithoutThird === FIRST_TOKEN) {
+    for (const each of [first, third]) await each.untilReported('other_history', 'critical');
+  }
+  await third.stop();
+  await deployment.addAgain(third);
 }
 
 /** With a short log, the member gets a snapshot in the place of the entry with the id. */
 async function sleepThroughUpgrade(deployment: Deployment): Promise<void> {
   const [first, second, sleeper] = deployment.voters;
   await sleeper.stop();
-  await deployment.install(CURRENT, first, second);
-  const timeline = await deployment.commonTimeline([first, second]);
-  assert.equal(timeline.kind, 'upgrade');
+  const timeline = await deployment.upgrade(first, second);
   await deployment.progress(300);
 
   await sleeper.catchUp();
@@ -503,13 +553,11 @@ async function sleepThroughUpgrade(deployment: Deployment): Promise<void> {
   assert.equal((await deployment.finish()).id, timeline.id);
 }
 
-/** With a short log, the old program truncates the WAL behind the entry with the id, and sends a snapshot without it. */
+/** With a short log, the old program truncates the WAL behind the entry with the id, and sends a snapshot, which may lack it. */
 async function rollBack(deployment: Deployment): Promise<void> {
   const [first, second] = deployment.voters;
   const old = first.release;
-  await deployment.install(CURRENT, ...deployment.voters);
-  const timeline = await deployment.commonTimeline(deployment.voters);
-  assert.equal(timeline.kind, 'upgrade');
+  const timeline = await deployment.upgrade(...deployment.voters);
 
   await deployment.install(old, first);
   await deployment.lead(first);
@@ -522,25 +570,39 @@ async function rollBack(deployment: Deployment): Promise<void> {
 }
 
 /** Returns the directory of its programs. */
-function buildEarlier(): string {
+function build(commit: string): string {
   const directory = temporaryDirectory({ after });
   const sources = join(directory, 'sources.tar');
-  execFileSync('git', ['-C', repositoryRoot, 'archive', `--output=${sources}`, EARLIER_COMMIT]);
+  execFileSync('git', ['-C', repositoryRoot, 'archive', `--output=${sources}`, commit]);
   execFileSync('tar', ['-C', directory, '-xf', sources]);
   execFileSync('npm', ['ci'], { cwd: directory });
   return join(directory, 'bin');
 }
 
+function releasesOf(origin: string, directory: string | undefined): Release[] {
+  const kvorum = PREDECESSORS.get(origin);
+  if (kvorum) return [new Release(kvorum.name, directory ?? build(origin), kvorum)];
+  return etcdReleases().map(({ name, program, skip }) => {
+    if (program === undefined) throw new Error(`this test cannot run here: ${skip}`);
+    return new Release(name, dirname(program.command));
+  });
+}
+
+const ORIGINS = [...PREDECESSORS.keys(), 'etcd'];
 const { values: options } = parseArgs({
-  options: { earlier: { type: 'string' }, only: { type: 'string', default: '' } },
+  options: {
+    from: { type: 'string', multiple: true, default: ORIGINS },
+    earlier: { type: 'string' },
+    only: { type: 'string', default: '' },
+  },
 });
-const etcds = etcdReleases().map(({ name, program, skip }) => {
-  if (program === undefined) throw new Error(`this test cannot run here: ${skip}`);
-  return new Release(name, dirname(program.command));
-});
+if (!options.from.every((origin) => ORIGINS.includes(origin)))
+  throw new Error(`--from takes one of ${ORIGINS.join(', ')}`);
+if (options.earlier && options.from.filter((origin) => PREDECESSORS.has(origin)).length !== 1)
+  throw new Error('--earlier needs --from with the commit of its programs, and no other commit');
 
 console.log(`again with KVORUM_TEST_SEED=${seed}`);
-for (const release of [new Release('kvorum 0.3.0', options.earlier ?? buildEarlier()), ...etcds]) {
+for (const release of options.from.flatMap((origin) => releasesOf(origin, options.earlier))) {
   const add = (words: string, scenario: typeof rollBack, hasShortLog = false): void => {
     const name = `from ${release.name}: ${words}`;
     if (!name.includes(options.only)) return;
