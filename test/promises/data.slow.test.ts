@@ -264,7 +264,7 @@ for (const commit of COMMITS) {
         assert.deepEqual((await timelineIn(name)).ancestors, [timelineId], name);
       }
     });
-    // No other commit yields to a restore.
+    // From 0.4.0 on, nobody yields to a restore.
     if (commit !== 'cf445dfd') return;
     await t.test('a member that has yielded to a restore stays stopped', (t) =>
       assertYielded(t, at('yielded'), recorded),

@@ -281,7 +281,7 @@ await end(member, 'SIGTERM', 'stopped');
 if (hasWitness) await makePair();
 if (hasMoves) await makeMoved();
 const hasTimelineIds = existsSync(join(folder, 'stopped/member/timeline'));
-/** Only 0.3.0 with timeline ids yields to a restore. */
+/** 0.3.0 with timeline ids is the last version that yields to a restore. */
 const yields = run('kvorum', ['version']).includes('kvorum 0.3.0') && hasTimelineIds;
 if (yields) await makeYielded();
 /** From data format 3 on. */
