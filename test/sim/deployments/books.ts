@@ -304,7 +304,10 @@ export class Books {
     const own = data.timeline;
     if (led.kind === 'older copies' && led.parent === own) {
       // The manual gives up the newer writes. Until it has the leader's data, it has them still.
-      if (data.olderKeys !== undefined || server.backend.consistentTerm === server.term)
+      const hasNoMore =
+        data.olderKeys &&
+        [...data.olderKeys].every((older) => led.owed.some(({ key }) => key === older));
+      if (hasNoMore || server.backend.consistentTerm === server.term)
         Object.assign(data, { timeline: led, olderKeys: undefined });
     } else if (own === undefined || (own.kind === 'bootstrap' && own.lastServedMs === NEVER)) {
       data.timeline = led;

@@ -36,7 +36,7 @@ export class DataJudge {
   readonly #sent = new Map<string, { readonly timeline: Timeline; readonly atMs: number }>();
   /** The keys that the first member had at each revision of each timeline. */
   readonly #states = new Map<string, { readonly life: string; readonly keys: string }>();
-  readonly #checked = new WeakMap<GuardedServer, { revision: number; keys: Set<string> }>();
+  readonly #checked = new WeakMap<GuardedServer, { id: string; keys: Set<string> }>();
   readonly #meetings = new Map<Data, Meeting>();
 
   constructor(site: Site, books: Books, rule: Rule) {
@@ -90,8 +90,10 @@ export class DataJudge {
     const timeline = this.#books.timelineOf(machine);
     if (!isReadable(server) || timeline === undefined) return new Set();
     const { revision } = server.store;
+    // Two timelines that begin in the same millisecond have the same name.
+    const id = `${this.#books.timelines.indexOf(timeline)} ${revision}`;
     const checked = this.#checked.get(server);
-    if (checked?.revision === revision) return checked.keys;
+    if (checked?.id === id) return checked.keys;
     const keys = keysOf(server);
     const foreign = keys.find((key) => !this.#mayHave(timeline, key));
     if (foreign !== undefined) {
@@ -102,13 +104,11 @@ export class DataJudge {
       assert.fail(`${life} of ${timeline.name} ${harm} the data of ${other}, such as ${foreign}`);
     }
     const state = `${timeline.name}, revision ${revision}`;
-    // Two timelines that begin in the same millisecond have the same name.
-    const id = `${this.#books.timelines.indexOf(timeline)} ${revision}`;
     const first = this.#states.get(id) ?? { life, keys: keys.join() };
     this.#states.set(id, first);
     assert.ok(first.keys === keys.join(), `${life} and ${first.life} differ in ${state}`);
     const result = new Set(keys);
-    this.#checked.set(server, { revision, keys: result });
+    this.#checked.set(server, { id, keys: result });
     return result;
   }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { DataInconsistencyError } from '../../../src/server/services/corruption/corruption-checker.js';
 import type { SimMachine } from '../member.js';
 import { type Books, type Data, markOf, type Timeline } from './books.js';
 import type { Reason, Rule } from './rule.js';
@@ -72,9 +73,16 @@ export class ServiceJudge {
         reason && reason.kind !== 'just restored',
         `${life} stops for good without a reason`,
       );
-    // etcd also exits when its leader counts on entries that it has lost.
-    else if (failure && timeline && !isClone && !lacksEntries(failure))
+    else if (failure && timeline && !isClone && !this.#isAsWithEtcd(failure, timeline))
       assert.ok(reason, `${life} exits without a reason: ${failure}`);
+  }
+
+  /** Its leader counts on entries that it has lost, or `--initial-corrupt-check` finds that older copies have gone on. */
+  #isAsWithEtcd(failure: unknown, own: Timeline): boolean {
+    const hasDiverged = this.#books.timelines.some(
+      (each) => each !== own && each.original === own.original,
+    );
+    return lacksEntries(failure) || (hasDiverged && failure instanceof DataInconsistencyError);
   }
 
   /** The names of its voters that are up and reach each other; none unless they are a majority. */
