@@ -236,7 +236,8 @@ async function settle(asked: Machine, kept: Machine, unwanted: readonly Machine[
   for (const machine of unwanted) {
     const command = commands.find((each) => each.includes(machine.peerUrl)) ?? assert.fail(output);
     const repeated = `until ${command} &> printed; do grep -q 'unhealthy cluster' printed || exit 1; sleep 5; done`;
-    await kept.run(`: > printed; (${repeated}) & settling=$!`);
+    // Each script runs in its own subshell, so a later one cannot `wait` for this one.
+    await kept.run(`: > printed; rm -f settled; (${repeated}; touch settled) &`);
     const printed = join(kept.root, 'printed');
     const read = (): string => readFileSync(printed, 'utf8');
     await waitUntil(read, () => read().includes('ETCD_INITIAL_CLUSTER_STATE'));
@@ -245,7 +246,7 @@ async function settle(asked: Machine, kept: Machine, unwanted: readonly Machine[
     await machine.run(
       'mv /var/lib/etcd/default /var/lib/etcd/before && systemctl enable --now etcd',
     );
-    await kept.run('wait $settling || { cat printed; false; }');
+    await waitUntil(read, () => existsSync(join(kept.root, 'settled')));
   }
 }
 
