@@ -63,7 +63,9 @@ test('status on a day that gets worse', async (t) => {
 
   await t.test('all is well', async () => {
     for (const member of cluster.members) await untilTold(member, '3 of 3');
-    const { stdout, exitCode } = await status(first, '--cluster', '--check');
+    // The leader is chosen by a shorter election timeout, which the members notice after some seconds.
+    const ignore = `${IGNORE},settings_differ`;
+    const { stdout, exitCode } = await status(first, '--cluster', '--check', ignore);
     assert.match(stdout, /│ +m2 │ \S+ │ kvorum \d\S+ │/);
     assert.match(stdout.replace(' (leader)', ''), /\nMembers: m1, m2, m3\nBackup: none \(no --/);
     assert.match(stdout, /\nMembers: .* \(leader\)/);
