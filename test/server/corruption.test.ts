@@ -40,6 +40,8 @@ function createChecker(setup: {
   readonly compactions?: readonly KeyValueHash[];
   readonly peers: PeerAnswers;
   readonly readError?: Error;
+  /** The peers have only been added. */
+  readonly isUnstarted?: boolean;
 }) {
   const alarms: bigint[] = [];
   const asked: string[] = [];
@@ -67,7 +69,7 @@ function createChecker(setup: {
             membersExcept: () =>
               setup.peers.map((_, index) => ({
                 ...{ id: BigInt(index + 2), peerUrls: [`http://${index}`, `http://${index}-too`] },
-                ...{ name: '', clientUrls: [], isLearner: false },
+                ...{ name: setup.isUnstarted ? '' : `m${index}`, clientUrls: [], isLearner: false },
               })),
           },
           queries: {
@@ -128,6 +130,12 @@ describe('The initial corruption check', () => {
     assert.ok(asked.includes('http://0 5'));
     assert.ok(!asked.includes('http://0-too 5'));
     assert.ok(asked.includes('http://1-too 5'));
+  });
+
+  it('asks no member that has only been added', async () => {
+    const { checker, asked } = createChecker({ peers: [() => theirs(99, 5)], isUnstarted: true });
+    await checker.initialCheck();
+    assert.deepEqual(asked, []);
   });
 
   it('refuses one whose data differs', async () => {

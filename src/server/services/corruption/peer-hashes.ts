@@ -57,6 +57,8 @@ export class PeerHashes {
   /** Other data at a member's address is no corruption of this cluster. It may have started just now. */
   async #askIfOurs(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
     const { peers } = this.#dependencies;
+    // An added member has no name until it starts. Until then, a clone may run at its address.
+    if (peer.name === '') return { peer, hash: undefined, error: new Error('it has not started') };
     if (!peers?.isOfOtherHistory(peer.id)) {
       const answer = await this.#ask(peer, revision, timeoutMs);
       if (hasAnswered(answer)) await peers?.identify(peer.id);
