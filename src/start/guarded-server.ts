@@ -24,7 +24,6 @@ export class GuardedServer extends KvorumServer {
   readonly timelineGuard: TimelineGuard;
   readonly campaignHold: CampaignHold;
   readonly standingAnswers: StandingAnswers;
-  readonly #stops: StopReasons;
   readonly #timelineKeeper: TimelineKeeper;
   readonly #opened: OpenedMember;
   #gate: BootstrapGate | undefined;
@@ -62,9 +61,9 @@ export class GuardedServer extends KvorumServer {
     const own = { log: data.log, state: data.state, diskLog };
     const known = new PeerTimelines(own, options.electionTicks * options.tickMs, {
       ...{ scope, logger, queries, peers },
-      answered(peer, answer) {
+      answered(peer, answer, asked) {
         guard.answered(peer, answer);
-        stops.checkRemoval(peer);
+        stops.checkRemoval(peer, answer, asked);
       },
     });
     const tools = { scope, logger, driver, peers, known, random: dependencies.random };
@@ -72,7 +71,6 @@ export class GuardedServer extends KvorumServer {
     const hold = new CampaignHold(own, tools);
     const guard = new TimelineGuard(own, { ...tools, hold, stops });
     this.#opened = data;
-    this.#stops = stops;
     this.campaignHold = hold;
     this.timelineGuard = guard;
     this.standingAnswers = new StandingAnswers(options, own, { ...tools, guard, hold });
@@ -138,11 +136,7 @@ export class GuardedServer extends KvorumServer {
   }
 
   #checkTimeline(): void {
-    for (const peer of this.timelineGuard.known.all) {
-      this.timelineGuard.checkConnection(peer);
-      // At its answer, the store may still have lacked the member.
-      if (peer.isOther) this.#stops.checkRemoval(peer);
-    }
+    for (const peer of this.timelineGuard.known.all) this.timelineGuard.checkConnection(peer);
     this.campaignHold.check();
     this.#timelineKeeper.check();
     void this.#opened.timelineFile.save();

@@ -30,6 +30,8 @@ export interface Identified {
   readonly relation: 'same' | 'no-data' | 'other-timeline' | 'other-cluster';
   /** It may catch up from this member, but must not lead it or get its vote: it lacks this member's id. */
   readonly lacksId?: boolean;
+  /** Both logs have the same request. Otherwise `same` means only that nothing contradicts it. */
+  readonly isProven?: boolean;
   readonly standing: Standing;
 }
 
@@ -70,7 +72,8 @@ export async function identify(
   };
   const kinship = compare(position, standing);
   if (kinship === 'other') return { relation: 'other-timeline', standing };
-  return { relation: 'same', lacksId: kinship === 'behind', standing };
+  const isProven = shareRequest(position.landmarks, asked);
+  return { relation: 'same', lacksId: kinship === 'behind', isProven, standing };
 }
 
 /** This member's side of a comparison. */

@@ -10,6 +10,7 @@ import type { MemberAddress } from '../server/state/log-membership.js';
 import { votersOf } from './force-new-cluster.js';
 import { type Identified, identify } from './identity.js';
 import type { OwnData } from './landmarks.js';
+import { timelineOf } from './own-timeline.js';
 
 /** Anybody can claim to be a member, so only so many that are not listed are remembered, and only so long. */
 const MAX_PEERS = 128;
@@ -22,6 +23,9 @@ export interface KnownPeer {
   readonly id: NodeId;
   /** What it has last said in its headers. Null: it is an etcd or a kvorum up to early 0.3.0. */
   label?: TimelineLabel | null;
+  /** The process that has sent those headers, and the one that was found with our id but another log. */
+  run?: string | undefined;
+  divergedRun?: string | undefined;
   /** The URLs that it has named itself. They count only if it is not listed. */
   peerUrls: readonly string[];
   heardMs: number;
@@ -39,8 +43,8 @@ export interface PeerTimelinesDependencies {
   readonly logger: Logger;
   readonly queries: Pick<ClusterQueries, 'standing' | 'members'>;
   readonly peers: Pick<PeerLink, 'reconnect'>;
-  /** Called after each answer. */
-  readonly answered: (peer: KnownPeer, answer: Identified) => void;
+  /** Called after each answer. `asked` is the member as it was listed at the question. */
+  readonly answered: (peer: KnownPeer, answer: Identified, asked: Member | undefined) => void;
 }
 
 /** Asks other members for their timelines, and keeps what they have said. */
@@ -141,21 +145,33 @@ export class PeerTimelines {
   }
 
   #ask(peer: KnownPeer): Promise<void> {
-    const { queries, scope } = this.#dependencies;
-    const ask = (url: string): Promise<Identified> => identify(url, this.#data, queries, peer.id);
-    const asking: Promise<void> = Promise.any(this.urlsOf(peer).map(ask))
+    const asked = this.member(peer.id);
+    const asking: Promise<void> = Promise.any(
+      this.urlsOf(peer).map((url) => this.#identify(peer, url)),
+    )
       .catch(() => undefined)
       .then((identified) => {
         if (peer.asking === asking) peer.asking = undefined;
         // The answer to an earlier question counts only until the last one has ended.
         else if (identified === undefined || peer.asking === undefined) return;
         peer.answer = identified;
-        if (peer.answer !== undefined && !scope.isClosed) this.#learn(peer, peer.answer);
+        if (identified && !this.#dependencies.scope.isClosed) this.#learn(peer, identified, asked);
       });
     return asking;
   }
 
-  #learn(peer: KnownPeer, answer: Identified): void {
+  /** Two logs with one id still differ when the entries that have shown it are truncated. */
+  async #identify(peer: KnownPeer, url: string): Promise<Identified> {
+    const { run } = peer;
+    const id = timelineOf(this.#data)?.id;
+    const answer = await identify(url, this.#data, this.#dependencies.queries, peer.id);
+    if (!run || !id || answer.standing.timeline?.id !== id) return answer;
+    if (answer.relation === 'other-timeline') peer.divergedRun = run;
+    else if (answer.isProven) peer.divergedRun = undefined;
+    return peer.divergedRun === run ? { ...answer, relation: 'other-timeline' } : answer;
+  }
+
+  #learn(peer: KnownPeer, answer: Identified, asked: Member | undefined): void {
     const { logger, peers, answered } = this.#dependencies;
     const wasOther = peer.isOther;
     const { relation, standing } = answer;
@@ -175,9 +191,9 @@ export class PeerTimelines {
       });
     }
     // A claim of our removal has closed the streams to it.
-    const member = wasOther && !peer.isOther && this.member(peer.id);
+    const member = (wasOther || peer.claimsRemoval) && !peer.isOther && this.member(peer.id);
     if (member) peers.reconnect(member);
-    answered(peer, answer);
+    answered(peer, answer, asked);
     peer.claimsRemoval = false;
   }
 }

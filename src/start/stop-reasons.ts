@@ -1,7 +1,7 @@
 import { EMPTY_REVISION } from '../backup/index.js';
 import { invariant } from '../base/invariant.js';
 import { descendsFrom } from '../base/timeline.js';
-import { formatId } from '../membership/index.js';
+import { formatId, type Member } from '../membership/index.js';
 import type { NodeId } from '../raft/index.js';
 import type { ServerOptions } from '../server/options.js';
 import type { RaftDriver } from '../server/replication/raft-driver.js';
@@ -47,15 +47,13 @@ export class StopReasons {
     const peer = known.of(id);
     peer.claimsRemoval = true;
     if (this.#hasOwnId(peer) || !hasData(this.#data) || !known.member(id)) stop();
-    else if (!peer.isOther) void known.askAll([peer]);
+    else if (known.member(id)?.name) void known.askAll([peer]);
   }
 
-  /** Reason 1, by the peer's last answer. */
-  checkRemoval({ id, answer, claimsRemoval }: KnownPeer): void {
-    const { known, stop } = this.#dependencies;
-    if (answer === undefined || !isRemovedBy(answer, this.#data, claimsRemoval)) return;
-    // An added member has no name until it starts. Until then, anything may run at its address.
-    if (known.member(id)?.name) stop();
+  /** Reason 1. An added member has no name until it starts, and until then anything may answer at its address. */
+  checkRemoval(peer: KnownPeer, answer: Identified, asked: Member | undefined): void {
+    if (asked?.name && isRemovedBy(answer, this.#data, peer.claimsRemoval))
+      this.#dependencies.stop();
   }
 
   /** Reasons 2 and 3: this cluster of one has got a Raft message, so the sender's cluster lists it. */

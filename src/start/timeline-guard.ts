@@ -46,8 +46,6 @@ interface Trust {
   level: 'full' | 'follower' | 'none';
   /** A follower may lead in this term: while it does so already, or this member's own state is the same. */
   leads?: { readonly term: number; readonly ownState?: string } | undefined;
-  /** The process that has sent its last headers. */
-  run?: string | undefined;
   wasConnected?: boolean;
   /** Its connection was lost, and it has sent nothing since. */
   isAway?: boolean;
@@ -99,7 +97,8 @@ export class TimelineGuard implements MessageGuard {
 
   admit(messages: readonly Message[]): readonly Message[] {
     const { lacked } = this.#dependencies.hold;
-    if (lacked === undefined && messages.every(({ from }) => this.#find(from)?.level === 'full'))
+    const isPlain = lacked === undefined && this.#data.state.cluster.memberCount > 1;
+    if (isPlain && messages.every(({ from }) => this.#find(from)?.level === 'full'))
       return messages;
     // The candidate may not know that it lacks a committed entry.
     const isHopeless = (message: Message): boolean =>
@@ -120,14 +119,13 @@ export class TimelineGuard implements MessageGuard {
 
   introduced(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void {
     const peer = this.known.of(id);
-    const trust = this.#trustOf(peer);
     if (peer.label !== undefined && peer.label?.id !== label?.id) this.#distrust(peer);
-    if (trust.run !== undefined && trust.run !== label?.run) {
+    if (peer.run !== undefined && peer.run !== label?.run) {
       this.#doubt(peer);
       // On an old copy of its disk, a new process can be elected in the same term again.
-      trust.leads = undefined;
+      this.#trustOf(peer).leads = undefined;
     }
-    trust.run = label?.run;
+    peer.run = label?.run;
     peer.label = label ?? null;
     peer.heardMs = this.#dependencies.scope.nowMs();
     if (peerUrls.length > 0) peer.peerUrls = peerUrls;
@@ -254,7 +252,7 @@ export class TimelineGuard implements MessageGuard {
     const peer = this.known.of(message.from);
     const { held } = this.#trustOf(peer);
     const release = (): void =>
-      peers.deliver(held.splice(0).filter((each) => this.#isTrusted(each)));
+      peers.deliver(held.splice(0).filter((each) => this.#screen(each) === 'pass'));
     if (held.length === 0) scope.spawn(this.#decide(peer, message.term).then(release));
     if (held.length < MAX_HELD_MESSAGES) held.push(message);
   }

@@ -12,9 +12,11 @@ import {
   force,
   restore,
   SAVE_MS,
+  SHORT_LOG,
   serving,
   start,
   upgraded,
+  writeMany,
 } from './steps.js';
 
 async function leave(cluster: SimCluster, ...machines: SimMachine[]): Promise<Operator> {
@@ -130,12 +132,18 @@ for (const [what, write] of Object.entries(WRITES)) {
 }
 
 test('a cluster of one on an old copy of its disk stops for a leader, but not for a candidate', async () => {
-  const cluster = await serving();
+  const cluster = await serving({ server: SHORT_LOG });
   const { a, b, c } = cluster;
   const operator = await leave(cluster, b, c);
   const older = a.disk.copy();
   for (const machine of [b, c])
     await cluster.settle(operator.add(machine).then(() => operator.promote(machine)));
+  // With a later term and a truncated WAL, their log looks like a continuation of the copy's.
+  for (let elections = 0; elections < 3; elections++) {
+    for (const machine of [a, b, c]) machine.kill();
+    await start(cluster, a, b, c);
+  }
+  await writeMany(cluster, 'k');
   await cluster.run(1000);
   for (const machine of [a, b, c]) machine.kill();
   a.disk = older;

@@ -120,3 +120,23 @@ test('a learner does not follow its leader into the same term on an old copy of 
   assert.deepEqual(b.server?.logEnd, logEnd);
   assert.deepEqual(b.server?.timelineGuard.others, [a.server?.memberId]);
 });
+
+test('a member keeps ignoring old copies that have gone on, when their WALs are truncated', async () => {
+  const cluster = await serving({ server: { ...SHORT_LOG, initialCorruptCheck: false } });
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  const copies = [a, b].map((machine) => ({ machine, disk: machine.disk.copy() }));
+  await writeMany(cluster, 'newer');
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  for (const machine of [a, b, c]) machine.kill();
+  for (const { machine, disk } of copies) machine.disk = disk;
+  await start(cluster, a, b);
+  c.start();
+  await cluster.run(5000);
+  const { logEnd } = c.server ?? assert.fail();
+  for (const prefix of 'klmn') await writeMany(cluster, prefix);
+  await cluster.run(20_000);
+  assert.deepEqual(c.server?.logEnd, logEnd);
+  assert.equal(c.server?.timelineGuard.others.length, 2);
+});
