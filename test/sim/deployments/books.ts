@@ -236,6 +236,8 @@ export class Books {
   observe(): void {
     for (const machine of this.#site.machines) {
       const { server } = machine;
+      // A member may end before the judges look again.
+      if (server && !this.#opened.has(server)) this.updateMembers();
       const data = server && (this.#opened.get(server) ?? this.dataOf(machine));
       if (server === undefined || data === undefined) continue;
       if (server.isLeader) this.#leads(machine, data);
@@ -322,6 +324,8 @@ export class Books {
       const { server, service } = machine;
       const data = this.dataOf(machine);
       if (server === undefined || data === undefined) continue;
+      // After a power failure, the store lacks members until it has caught up with the log.
+      if (data.members?.length && service === undefined) continue;
       data.members = server.cluster.members().map(({ id, peerUrls, isLearner, name }) => {
         return { id, url: peerUrls.join(), isLearner, hasStarted: name !== '' };
       });

@@ -26,7 +26,9 @@ export class ServiceJudge {
     this.#books = books;
     this.#rule = rule;
     site.planListeners.push((machine, plan) => {
-      if (plan !== 'set-aside' || this.#reasonOf(machine) || markOf(machine)) return;
+      if (plan !== 'set-aside') return;
+      books.updateMembers();
+      if (this.#reasonOf(machine) || markOf(machine)) return;
       // Such a pod has lost its data, and replaces itself.
       if (books.dataOf(machine)?.isRestoredAgain) return;
       site.judge(() => assert.fail(`${machine.life} sets its data aside without a reason`));
