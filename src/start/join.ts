@@ -12,7 +12,7 @@ import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
 import type { Identity } from '../server/state/initial-cluster.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../server/state/releases.js';
-import { hasPublished, refuseIfUsed } from './used-id.js';
+import { hasPublished, refuseIfUsed, usedIdError } from './used-id.js';
 
 /** A running cluster to which this member belongs. */
 export interface Joining extends Identity {
@@ -59,6 +59,8 @@ export async function joinCluster(
     const text = "--initial-cluster is outdated, so this member takes its cluster's list";
     logger.warn(text, { reason: mismatch });
   }
+  // The questions below may come after this id is removed, and then find nothing.
+  if (hasPublished(own)) throw usedIdError(own);
   const identity = { memberId: own.id, clusterId: existing.clusterId };
   const others = existing.members.flatMap(({ id, peerUrls }) => (id === own.id ? [] : peerUrls));
   await Promise.all([
