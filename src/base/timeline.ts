@@ -31,6 +31,8 @@ export interface Timeline {
   readonly index: number;
   readonly term: number;
   readonly revision: number;
+  /** Tells apart restores of different data with one revision. 0.3.0 drops it. */
+  readonly restoredHash?: number;
 }
 
 /** The timeline that begins at a fork. `parent` is undefined if the cluster has no record. */
@@ -45,6 +47,7 @@ export function forkOf(
     ...{ id: '', kind, forkIndex, forkUnixMs: 0, token, unixMs: 0, index: 0, term: 0, revision: 0 },
     ancestors: [...parents, ...ancestors].slice(0, MAX_ANCESTORS),
     continued: kind === 'restore' ? 0 : Math.min(continued + parents.length, MAX_ANCESTORS),
+    ...(parent?.restoredHash !== undefined && { restoredHash: parent.restoredHash }),
   };
 }
 
@@ -71,6 +74,7 @@ export function parseTimeline(json: unknown): Timeline | undefined {
     ancestors: ancestors.slice(0, MAX_ANCESTORS),
     token,
     ...(counts as Record<keyof typeof counts, number>),
+    ...(typeof rest.restoredHash === 'number' && { restoredHash: rest.restoredHash }),
   };
 }
 

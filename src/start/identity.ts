@@ -167,12 +167,15 @@ function haveDiverged(own: Position, { landmarks = [], history }: Standing): boo
 function areOfTwoRestores(own: Position, { history, stage, timeline }: Standing): boolean {
   if (history === undefined) return false;
   const [ours, theirs] = [own.restoredRevision, history.restoredRevision];
-  if (ours > 0 && theirs > 0) return ours !== theirs;
+  if (ours > 0 && theirs > 0 && ours !== theirs) return true;
   if (theirs > 0 && own.timeline?.kind === 'bootstrap') return true;
   if (ours === 0) return false;
-  // They know of no restore, and we have served there: it is the cluster that our snapshot is from.
+  if (timeline?.kind === 'bootstrap') return true;
   const hasServedThere = stage === 'running' && history.askerUnusedIndex === 0;
-  return timeline?.kind === 'bootstrap' || (!own.hasHadLeader && hasServedThere);
+  if (own.hasHadLeader || !hasServedThere) return false;
+  // This member has served there on other data. Only the same restore again is the beginning of that log.
+  const ourHash = own.timeline?.restoredHash;
+  return theirs === 0 || (timeline?.restoredHash ?? ourHash) !== ourHash;
 }
 
 function introduce(data: OwnData) {

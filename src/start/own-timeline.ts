@@ -1,4 +1,5 @@
 /** This member's own timeline: what its data says, and what a start changes about it. */
+import { crc32c } from '../base/crc32c.js';
 import { forkOf, type Timeline } from '../base/timeline.js';
 import type { Standing } from '../peer/index.js';
 import { RESTORE_KEY } from '../server/state/state.js';
@@ -46,9 +47,21 @@ export async function beginRestoredTimeline(data: OwnData, hasKeys: boolean): Pr
     backend.put(Bucket.cluster, RESTORE_KEY, Buffer.from(String(store.revision)));
     cluster.restoredRevision = store.revision;
   }
-  cluster.setTimeline(forkOf(cluster.timeline, 'restore', 0));
+  const fork = forkOf(cluster.timeline, 'restore', 0);
+  cluster.setTimeline({ ...fork, restoredHash: hashOfRestored(data, fork) });
   backend.closeGroup();
   await backend.sync();
+}
+
+/**
+ * Leases and users change without a new revision, and two clusters can have the same one. A start
+ * must not read all keys, so the parent's id and the first key stand for them.
+ */
+function hashOfRestored({ state: { store, lessor, auth } }: OwnData, fork: Timeline): number {
+  const { count, records } = store.range({ start: '\0', end: '\0', limit: 1 });
+  const leases = lessor.idsByExpiry().reduce((sum, id) => sum + id, 0n);
+  const counts = Buffer.from([fork.ancestors[0], count, leases, auth.revision].join());
+  return crc32c(Buffer.concat([counts, ...records]));
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Whom a member ignores, and whom it does not. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { StandingAnswers } from '../../src/start/standing-answers.js';
 import { SimClient } from '../sim/client.js';
 import { Operator } from '../sim/operator.js';
@@ -68,6 +68,22 @@ test('a follower that is restored again exits as an etcd does, and catches up af
   );
   await start(cluster, follower);
   assert.deepEqual(await cluster.keysAt(follower), await cluster.keysAt(leader));
+});
+
+test('a member that is restored again from other data with the same revision stays out', async () => {
+  const [cluster, other] = [await serving({ backup: 'saves' }), await serving({ backup: 'saves' })];
+  await other.settle(
+    new SimClient(other.a, other.scheduler).call(Lease.methods.leaseGrant, { ttl: 600 }),
+  );
+  const restored = await restoreAll(other);
+  await restoreAll(cluster);
+  const { leader, follower } = rolesOf(cluster);
+  leader.kill();
+  await cluster.run(5000);
+  leader.disk = restored.get(other.machine(leader.name)) ?? assert.fail();
+  await assertStayOut(cluster, leader);
+  assert.equal(leader.server?.cluster.restoredRevision, follower.server?.cluster.restoredRevision);
+  assert.equal(leader.server?.timelineGuard.others.length, 2);
 });
 
 test('writes go on after a lost connection, although no member can be asked for its timeline', async (context) => {
