@@ -23,9 +23,9 @@ interface Dependencies {
 
 /**
  * Checks whether a quorum of this member's cluster runs without this data: without its id, or on
- * another timeline. If so, returns that cluster's revision. Returns undefined if nobody confirms it
- * in time or, for a member that is `starting`, as soon as any member lists it. One that is
- * `excluded` has already stored that it must not run.
+ * another timeline. If so, returns that cluster's revision, or the one at which it was forced away
+ * from this data. Returns undefined if nobody confirms it in time or, for a member that is
+ * `starting`, as soon as any member lists it. One that is `excluded` has stored that it must not run.
  */
 export function findClusterWithout(
   data: OwnData,
@@ -38,8 +38,7 @@ export function findClusterWithout(
       cancel();
       resolve(revision);
     };
-    const isWithout = async (url: string): Promise<boolean> => {
-      const answer = await identify(url, data, queries);
+    const isWithout = async (url: string, answer: Identified): Promise<boolean> => {
       const { relation, standing } = answer;
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
@@ -56,12 +55,17 @@ export function findClusterWithout(
       return !isListed && standing.clusterId === clusterIdOf(options);
     };
     const ask = async (url: string): Promise<void> => {
-      if (!(await isWithout(url))) return;
+      if (!(await isWithout(url, await identify(url, data, queries)))) return;
       // The member answers this request only after a quorum has confirmed it, so the next answers
       // are current.
       await queries.isDowngradeEnabled(url);
       const position = await queries.fact([url], 'position');
-      if (position && (await isWithout(url))) end(position.revision);
+      const answer = await identify(url, data, queries);
+      const { timeline } = answer.standing;
+      const isForced =
+        timeline?.kind === 'force' && !['', timelineOf(data)?.id].includes(timeline.id);
+      if (position && (await isWithout(url, answer)))
+        end((isForced ? timeline : position).revision);
     };
     const others = options.initialMembers.filter(({ name }) => name !== options.name);
     void Promise.allSettled(others.flatMap(({ peerUrls }) => peerUrls).map(ask)).then(() => end());

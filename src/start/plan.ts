@@ -168,7 +168,7 @@ function planReturn(
     );
   if (clusterWithout === 'older')
     return wait(
-      `${left}, and is kept because the cluster has a lower revision`,
+      `${left}, and is kept because the cluster has a lower revision, or was forced at one`,
       'replace',
       'salvage',
     );

@@ -6,7 +6,7 @@ import { writeSmallFile } from '../../src/storage/write-blocks.js';
 import { DATA_DIR } from '../sim/member.js';
 import { Resizer } from '../sim/recovery/resizer.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
-import { restore, start } from './steps.js';
+import { assertStayOut, force, restore, start, writeMany } from './steps.js';
 
 const names = ['m0', 'm1', 'm2', 'm3', 'm4'];
 const membersOf = (count: number) =>
@@ -237,6 +237,22 @@ test('an old majority is not given up for a restore of one member', async () => 
   await cluster.run(20_000);
   assert.doesNotMatch(cluster.plans.join(), /set-aside/);
   assert.deepEqual(at(1).server?.timelineGuard.others, [at(0).server?.memberId]);
+});
+
+test('members that a forced start has removed keep the writes that it lacks', async () => {
+  const { cluster, at } = await serving(3);
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  for (const other of ['m1', 'm2']) cluster.network.cut('m0', other);
+  await cluster.run(5000);
+  await force(cluster, at(0));
+  await writeMany(cluster, 'forced', at(0));
+  await cluster.put('majority', at(1));
+  await cluster.run(1000);
+  cluster.network.healAll();
+  await assertStayOut(cluster, at(1), at(2));
+  assert.match(cluster.log.join('\n'), /m2: .*or was forced at one/);
+  assert.doesNotMatch(cluster.plans.join(), /set-aside/);
 });
 
 test('an old disk is not given up for a cluster that has begun empty', async () => {
