@@ -238,7 +238,7 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
 
 /** Advice for a member that knows of its removal only from others, as after their forced start. */
 export const keepRemovedAdvice = ({ dataDir }: AdviceOptions): string =>
-  'to keep the data of this side instead, on each of its members, once those that have removed it ' +
+  'to keep the data of this side, once the members that have removed it ' +
   `are lost or stopped for good, run: ${shellLine('rm', layoutOf(dataDir).removedMark)}`;
 
 /**

@@ -33,8 +33,8 @@ export interface KnownPeer {
   answer?: Identified | undefined;
   /** It is on another timeline. Only a new answer changes that; silence does not. */
   isOther: boolean;
-  /** Since its last answer, it has refused a request as that of a removed member. */
-  claimsRemoval?: boolean;
+  /** Since its last answer, it has refused a request as that of a removed member; `by` is how it was listed then. */
+  removalClaim?: { readonly by: Member | undefined } | undefined;
   asking?: Promise<void> | undefined;
 }
 
@@ -191,10 +191,10 @@ export class PeerTimelines {
       });
     }
     // A claim of our removal has closed the streams to it.
-    const member = (wasOther || peer.claimsRemoval) && !peer.isOther && this.member(peer.id);
+    const member = (wasOther || peer.removalClaim) && !peer.isOther && this.member(peer.id);
     if (member) peers.reconnect(member);
     answered(peer, answer, asked);
-    peer.claimsRemoval = false;
+    peer.removalClaim = undefined;
   }
 }
 

@@ -45,15 +45,16 @@ export class StopReasons {
   removedBy(id: NodeId): void {
     const { known, stop } = this.#dependencies;
     const peer = known.of(id);
-    peer.claimsRemoval = true;
-    if (this.#hasOwnId(peer) || !hasData(this.#data) || !known.member(id)) stop();
-    else if (known.member(id)?.name) void known.askAll([peer]);
+    const member = known.member(id);
+    peer.removalClaim = { by: member };
+    if (this.#hasOwnId(peer) || !hasData(this.#data) || !member) stop();
+    else if (member.name) void known.askAll([peer]);
   }
 
   /** Reason 1. An added member has no name until it starts, and until then anything may answer at its address. */
   checkRemoval(peer: KnownPeer, answer: Identified, asked: Member | undefined): void {
-    if (asked?.name && isRemovedBy(answer, this.#data, peer.claimsRemoval))
-      this.#dependencies.stop();
+    const isClaimed = Boolean(peer.removalClaim?.by?.name);
+    if (asked?.name && isRemovedBy(answer, this.#data, isClaimed)) this.#dependencies.stop();
   }
 
   /** Reasons 2 and 3: this cluster of one has got a Raft message, so the sender's cluster lists it. */

@@ -166,7 +166,7 @@ export class TimelineGuard implements MessageGuard {
     if (!hasData(this.#data)) return;
     const id = timelineOf(this.#data)?.id;
     const isInDoubt = (peer: KnownPeer): boolean => {
-      if (peer.isOther || peer.claimsRemoval) return true;
+      if (peer.isOther || peer.removalClaim) return true;
       const isPresent = known.wasHeardLately(peer) || this.#dependencies.peers.isConnected(peer.id);
       return Boolean(id || peer.label?.id) && isPresent && this.#trustOf(peer).level !== 'full';
     };

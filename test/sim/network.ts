@@ -287,15 +287,15 @@ class SimTransport implements RaftTransport {
     if (this.#isStopped || sender.#options.clusterId !== this.#options.clusterId) return;
     // A forwarded request names the member that it began at, not the one whose connection this is.
     const { memberId, peerUrls } = sender.#options;
+    const message = decodeMessage(bytes);
     if (this.#handlers.isRemoved(memberId)) {
       const label = this.#handlers.label?.();
       sender.#life.later(0, () => {
-        sender.#handlers.introduced?.(this.#options.memberId, label, []);
-        sender.#handlers.removedFromCluster(this.#options.memberId);
+        sender.#handlers.introduced?.(message.to, label, []);
+        sender.#handlers.removedFromCluster(message.to);
       });
       return;
     }
-    const message = decodeMessage(bytes);
     if (message.to !== this.#options.memberId) return;
     if (sender.#peers.get(message.to)?.isMember) this.#callers.set(memberId, sender.#host);
     if (!this.#peers.has(memberId)) this.addRemote(memberId, peerUrls);

@@ -1,6 +1,7 @@
 /** The three reasons for which a member stops, and what only looks like one. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { ClusterQueries } from '../../src/peer/index.js';
 import { Auth, Cluster, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
@@ -108,6 +109,27 @@ for (const [trial, prepare] of Object.entries(TRIALS)) {
     assert.deepEqual(await cluster.keysAt(d), ['kept']);
   });
 }
+
+test('a forced clone that is an etcd stops nobody when the added member has taken its place', async (context) => {
+  const cluster = await serving({ names: [...'abcd'] });
+  const d = cluster.machine('d');
+  await leave(cluster, d);
+  await TRIALS['forced clone'](cluster, d);
+  await start(cluster, d);
+  cluster.network.healAll();
+  // The clone refuses the streams, and nobody answers a question until the new member has its name.
+  const standing = context.mock.method(ClusterQueries.prototype, 'standing', () =>
+    Promise.reject(new Error('silent')),
+  );
+  await memberAdd(cluster, d);
+  d.renew({ initialClusterState: 'existing', forceNewCluster: false });
+  await start(cluster, d);
+  await cluster.run(1000);
+  standing.mock.restore();
+  context.mock.method(ClusterQueries.prototype, 'standing', async () => undefined);
+  await cluster.run(5000);
+  for (const machine of cluster.machines) assert.deepEqual(await cluster.keysAt(machine), ['kept']);
+});
 
 const WRITES = {
   key: (client: SimClient) => client.call(KV.methods.put, { key: Buffer.from('new') }),
