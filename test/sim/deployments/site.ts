@@ -165,6 +165,8 @@ export class Site {
 
   /** Nothing answers at its address, not even with a refusal. */
   takeAway(machine: SimMachine, absence: Disaster['absence']): void {
+    // Its member may have started since the last look, and have given another one a reason to stop.
+    this.onLook();
     if (absence === 'paused') machine.pause();
     if (absence === 'off') {
       machine.disable();
