@@ -90,7 +90,8 @@ describe('a member that is killed while it takes a snapshot', () => {
       const data = await openMember(dataDir);
       assertOldState(data);
       const { member, snap } = await leftoversOf(dataDir);
-      assert.deepEqual(member, ['backend', 'snap', 'timeline', 'wal']);
+      // It has had no leader, so it has no timeline to keep in a file.
+      assert.deepEqual(member, ['backend', 'snap', 'wal']);
       assert.ok(snap.every((name) => name === 'db' || name.endsWith('.snap')));
       await closeMember(data);
       await runUntilKilled(dataDir);
@@ -137,7 +138,7 @@ describe('a member that is killed while it takes a snapshot', () => {
     for (const name of staging) mkdirSync(join(dataDir, 'member', name));
     await assert.rejects(openMember(dataDir), BackendLockedError);
     const { member } = await leftoversOf(dataDir);
-    assert.deepEqual(member, ['backend', ...staging, 'snap', 'timeline', 'wal']);
+    assert.deepEqual(member, ['backend', ...staging, 'snap', 'wal']);
     await closeMember(running);
   });
 
