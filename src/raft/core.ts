@@ -59,6 +59,10 @@ export class RaftCore {
 
   /** Follower only: the index last acknowledged in this term and since the last heartbeat; 0 if none. */
   acknowledgedIndex = 0;
+  /** Follower only: the leader of this term has announced that its disk has the log up to here. */
+  announcedIndex = 0;
+  /** The last entry of this term whose write this member has seen end, so the term is durable too. */
+  syncedIndex = 0;
 
   /** Leader only: ticks since the last heartbeat. */
   heartbeatElapsed = 0;
@@ -73,6 +77,8 @@ export class RaftCore {
   pendingConfIndex = 0;
   /** Leader only: approximate size of the data in the log that is not applied yet. */
   uncommittedBytes = 0;
+  /** Leader only: the sender and last entry of each follower's proposal that is being written, in order. */
+  proposers: { readonly id: NodeId; readonly index: number }[] = [];
   /** Leader only: reads that wait for a quorum. */
   readOnly = new ReadOnlyQueue();
   /** Leader only: reads that wait for the first commit of the term. */

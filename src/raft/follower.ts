@@ -1,3 +1,4 @@
+import { durableStamp, handleAnnouncement } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { Campaign, handleVoteResponse, startElection } from './election.js';
 import { ProposalDroppedError, RaftInvariantError } from './errors.js';
@@ -47,6 +48,9 @@ export function stepFollower(core: RaftCore, message: Message): void {
       core.leader = message.from;
       handleFromLeader(core, message);
       break;
+    case MessageType.appendResponse:
+      handleAnnouncement(core, message);
+      break;
     case MessageType.transferLeader:
       forwardToLeader(core, message);
       break;
@@ -85,7 +89,9 @@ function forwardToLeader(core: RaftCore, message: Message, logTerm = 0): void {
     return;
   }
   const from = message.from === NO_NODE ? core.id : message.from;
-  core.send({ ...message, to: core.leader, from, logTerm });
+  const isOwnRequest = from === core.id && message.type !== MessageType.transferLeader;
+  const index = isOwnRequest ? durableStamp(core) : message.index;
+  core.send({ ...message, to: core.leader, from, logTerm, index });
 }
 
 /** Lets this member vote at once without changing its term. Used when the leader is known to be dead. */

@@ -1,9 +1,11 @@
+import { announceToProposers, noteProposer } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ProposalDroppedError } from './errors.js';
 import { confChangeRefusal } from './membership.js';
 import { handleReadIndex, releaseConfirmedReads, releaseReadsAfterCommit } from './reads.js';
 import {
   broadcastAppend,
+  broadcastCommit,
   broadcastHeartbeat,
   maybeCommit,
   maybeSendAppend,
@@ -32,6 +34,7 @@ export function stepLeader(core: RaftCore, message: Message): void {
       return;
     case MessageType.propose:
       propose(core, message.entries);
+      noteProposer(core, message);
       return;
     case MessageType.readIndex:
       handleReadIndex(core, message);
@@ -135,12 +138,15 @@ function handleAppendResponse(core: RaftCore, progress: Progress, response: Mess
   const isSelf = progress.id === core.id;
   if (maybeCommit(core)) {
     releaseReadsAfterCommit(core);
-    broadcastAppend(core);
+    broadcastCommit(core);
   } else if (!isSelf && progress.canBumpCommit(core.log.committed)) {
     // The follower may have been behind when the current commit index was sent to all.
     sendAppend(core, progress);
   }
-  if (isSelf) return;
+  if (isSelf) {
+    announceToProposers(core, index);
+    return;
+  }
   // There is room for more messages, so fill it. The loop ends, because every message uses some of the room
   // or of the log.
   while (maybeSendAppend(core, progress, false)) {}

@@ -60,10 +60,15 @@ export interface RaftOptions {
   /** The leader steps down when it is removed or becomes a learner. Default: false. */
   readonly stepDownOnRemoval?: boolean | undefined;
   /**
-   * Leave out messages that carry nothing new, see "Fewer messages" in docs/architecture.md. Members
+   * Leave out messages that carry nothing new, see docs/internals-raft.md. Members
    * with and without it work together. Default: false.
    */
   readonly fewerMessages?: boolean | undefined;
+  /**
+   * A follower that is a quorum with the leader commits by itself, see `announcements.ts`. It takes effect
+   * where both have it. Default: false.
+   */
+  readonly followerCommits?: boolean | undefined;
 }
 
 /** The dependencies of a core. */
@@ -103,6 +108,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     disableConfChangeValidation: options.disableConfChangeValidation ?? false,
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
     fewerMessages: options.fewerMessages ?? false,
+    followerCommits: options.followerCommits ?? false,
   };
   validate(resolved);
   return resolved;

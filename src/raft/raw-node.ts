@@ -1,3 +1,4 @@
+import { visibleIndex } from './announcements.js';
 import { encodeConfChange } from './confchange/codec.js';
 import {
   type AnyConfChange,
@@ -6,6 +7,7 @@ import {
   toConfChangeV2,
 } from './confchange/types.js';
 import { RaftCore } from './core.js';
+import { NO_LIMIT } from './entry-size.js';
 import {
   LocalMessageError,
   PeerNotFoundError,
@@ -391,6 +393,19 @@ export class RawNode {
   /** The highest index that is known to be committed. */
   get committedIndex(): number {
     return this.#core.log.committed;
+  }
+
+  /**
+   * On the leader, the highest index that any member may have committed; elsewhere the commit index. So it can
+   * decrease when the leadership ends.
+   */
+  get visibleIndex(): number {
+    return visibleIndex(this.#core);
+  }
+
+  /** The entries from `first` to `last`, which must exist; none if they are compacted. */
+  entries(first: number, last: number): readonly Entry[] {
+    return first > last ? [] : (this.#core.log.slice(first, last + 1, NO_LIMIT) ?? []);
   }
 
   /** The last entry of the log, also if it is not in the storage yet. */

@@ -1,3 +1,4 @@
+import { announceToReader, visibleIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ReadOnlyOption } from './options.js';
 import { broadcastHeartbeat } from './replication.js';
@@ -8,7 +9,7 @@ import { readVoters } from './witness/quorum.js';
 /** Linearizable reads on the leader (Raft thesis §6.4). */
 
 /**
- * Handles a read request of the leader itself or of a follower. The response is the current commit index. It
+ * Handles a read request of the leader itself or of a follower. The response is the {@link visibleIndex}. It
  * is sent as soon as no other member can have committed more: an entry of this term must be committed, and
  * the leadership confirmed.
  */
@@ -43,7 +44,7 @@ export function releaseConfirmedReads(core: RaftCore): void {
 }
 
 function startRead(core: RaftCore, request: Message): void {
-  const index = core.log.committed;
+  const index = visibleIndex(core, request);
   const leased = core.options.readOnlyOption === ReadOnlyOption.leaseBased && !core.leaseBroken;
   // The only voter needs no confirmation, because no other member can be elected.
   if (leased || core.tracker.isOnlyVoter(core.id) || confirmsItself(core, request)) {
@@ -77,6 +78,7 @@ function answer(core: RaftCore, request: Message, index: number): void {
     core.readStates.push({ index, requestContext });
     return;
   }
+  announceToReader(core, request, index);
   core.send({
     type: MessageType.readIndexResponse,
     to: request.from,

@@ -92,6 +92,14 @@ export function broadcastAppend(core: RaftCore): void {
   }
 }
 
+/** Sends a new commit index to the followers that do not reach it by an announcement. */
+export function broadcastCommit(core: RaftCore): void {
+  for (const progress of core.tracker.ordered) {
+    if (progress.id === core.id) continue;
+    maybeSendAppend(core, progress, progress.announced < core.log.committed);
+  }
+}
+
 /** Sends a heartbeat with the number of the newest waiting read to every follower. */
 export function broadcastHeartbeat(core: RaftCore): void {
   const context = core.readOnly.heartbeatContext();

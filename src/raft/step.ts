@@ -1,3 +1,4 @@
+import { noteSynced } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { Campaign, handleVoteRequest, isTransferVote, startElection } from './election.js';
 import { entriesSizeBytes, payloadsSizeBytes } from './entry-size.js';
@@ -34,7 +35,9 @@ export function step(core: RaftCore, message: Message): void {
       break;
     case MessageType.storageAppendResponse:
       if (message.index !== 0) {
-        core.log.unstable.stableTo({ term: message.logTerm, index: message.index });
+        const last = { term: message.logTerm, index: message.index };
+        core.log.unstable.stableTo(last);
+        noteSynced(core, last);
       }
       snapshotApplied(core, message);
       break;

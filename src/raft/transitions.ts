@@ -26,6 +26,9 @@ function reset(core: RaftCore, term: number): void {
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
   core.acknowledgedIndex = 0;
+  core.announcedIndex = 0;
+  core.syncedIndex = 0;
+  core.proposers = [];
   core.resetRandomizedElectionTicks();
   core.leadTransferee = NO_NODE;
   core.leaseBroken = false;

@@ -134,7 +134,10 @@ export interface Message {
   readonly responses: readonly Message[];
 }
 
-/** A read that may be served once the application has applied `index`. */
+/**
+ * A read that may be served once the application has applied `index`. That may be beyond the commit index, and
+ * beyond the log of the next leader.
+ */
 export interface ReadState {
   readonly index: number;
   /** The context passed to `readIndex`. */

@@ -92,8 +92,9 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   readonly maxUnappliedBytes?: number;
   readonly minWaitingToHold?: number;
   readonly smallStoreBytes?: number;
-  /** Without a flag. The simulation switches it off in some members, which then talk as an etcd does. */
+  /** Without a flag. The simulation switches these off in some members, which then talk as an etcd does. */
   readonly fewerMessages?: boolean;
+  readonly followerCommits?: boolean;
   /** Defragment at the start if that frees at least this many bytes; 0: never. */
   readonly bootstrapDefragThresholdBytes: number;
   /** Compare the data with that of other members before serving clients. */

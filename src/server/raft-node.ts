@@ -46,6 +46,7 @@ export function createRaftNode(
       checkQuorum: true,
       preVote: options.preVote,
       fewerMessages: options.fewerMessages ?? true,
+      followerCommits: options.followerCommits ?? true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
       maxInflightBytes: MAX_INFLIGHT_BYTES,

@@ -44,7 +44,7 @@ const MOST_HAPPENINGS = 30_000;
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
 /** The other members send every message, as an etcd or an earlier release does. */
-const FEWER_MESSAGES_PERCENT = 80;
+const DEPARTURE_PERCENT = 80;
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -141,8 +141,10 @@ export class Simulation {
       const closes = this.has('root password') && { initialRootPasswordFile: PASSWORD_FILE };
       // With dice of its own, so that all else stays as it was.
       const fewerMessages =
-        server.fewerMessages ?? new Dice(`${seed} ${name}`).chance(FEWER_MESSAGES_PERCENT);
-      const own = { leaderPriority, fewerMessages };
+        server.fewerMessages ?? new Dice(`${seed} ${name}`).chance(DEPARTURE_PERCENT);
+      const followerCommits =
+        server.followerCommits ?? new Dice(`${seed} ${name} commits`).chance(DEPARTURE_PERCENT);
+      const own = { leaderPriority, fewerMessages, followerCommits };
       const options = { ...server, ...cluster, ...numbered, ...closes, ...own };
       const machine = new SimMachine(
         { name, clockRate, server: options },

@@ -37,6 +37,8 @@ export class Progress {
   appendPaused = false;
   /** In the state `snapshot`: the index of the sent snapshot. */
   pendingSnapshot = 0;
+  /** The highest index that was announced to the follower, which may commit up to there by itself. */
+  announced = 0;
   readonly inflights: Inflights;
   /** The highest commit index sent to the follower. */
   #sentCommit = 0;
@@ -56,6 +58,7 @@ export class Progress {
     copy.state = this.state;
     copy.appendPaused = this.appendPaused;
     copy.pendingSnapshot = this.pendingSnapshot;
+    copy.announced = this.announced;
     copy.#sentCommit = this.#sentCommit;
     return copy;
   }
@@ -111,7 +114,7 @@ export class Progress {
 
   /** Whether sending `commit` could let the follower commit more than before. */
   canBumpCommit(commit: number): boolean {
-    return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
+    return commit > Math.max(this.#sentCommit, this.announced) && this.#sentCommit < this.next - 1;
   }
 
   /** Handles the follower's acknowledgement of `index`; returns false if it contains nothing new. */

@@ -6,6 +6,7 @@ import {
   type AnyConfChange,
   APPEND_THREAD,
   APPLY_THREAD,
+  type Entry,
   LocalMessageError,
   type MemoryStorage,
   type Message,
@@ -164,6 +165,15 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   get committedIndex(): number {
     return this.#node.committedIndex;
+  }
+
+  /** See {@link RawNode.visibleIndex}. */
+  get visibleIndex(): number {
+    return this.#node.visibleIndex;
+  }
+
+  entries(first: number, last: number): readonly Entry[] {
+    return this.#node.entries(first, last);
   }
 
   /** The last entry that was reported to Raft as applied. */
