@@ -7,6 +7,7 @@ import {
   confChangeEntryType,
   EMPTY_BYTES,
   type Entry,
+  EntryType,
   encodeConfChange,
   NO_NODE,
   type NodeId,
@@ -40,7 +41,7 @@ export function votersOf(
  * Makes this member the only one of its cluster (`--force-new-cluster`), after a permanent loss of
  * the quorum. The data of the other members must never be used again.
  *
- * All entries of its log are kept and count as committed. A follower learns late that its last
+ * All entries of its log are kept and count as committed. A member learns late that its last
  * entries were committed, and clients may already have their answers. New entries remove the other
  * members. These count as committed too, because nobody else can confirm them.
  * @throws BootstrapError if this member does not belong to the cluster
@@ -56,9 +57,12 @@ export async function forceNewCluster(
   let last = Math.max(committed, storage.lastIndex());
   let members = membersAt(log, applied, last);
   if (!members.has(memberId)) {
-    // The log ends with an uncommitted removal of this member. The operator wants this member to
-    // continue, so drop the uncommitted entries.
-    last = committed;
+    // The operator wants this member to continue, so the log ends before its uncommitted removal.
+    const removal = entriesUpTo(log, applied, last).findLast(
+      ({ type, index }) =>
+        type !== EntryType.normal && membersAt(log, applied, index - 1).has(memberId),
+    );
+    last = Math.max(committed, (removal?.index ?? 0) - 1);
     members = membersAt(log, applied, last);
   }
   const isLearner = members.get(memberId);

@@ -76,6 +76,8 @@ test('a forced new cluster knows that the others are removed, if its log ends wi
 
 test('a forced new cluster forgets that somebody wanted to remove the survivor', async (context) => {
   const storage = await forcedStorage(temporaryDirectory(context), [write(4), removal(5, 1n)]);
+  // A follower may have committed what stands before the removal.
+  assert.deepEqual(entriesOf(storage)[3], write(4));
   assert.deepEqual([...membersAfter(MEMBERS, entriesOf(storage)).keys()], [1n]);
   assert.equal(storage.initialState().hardState.commit, storage.lastIndex());
 });
