@@ -83,6 +83,10 @@ export class AppendQueue {
   /** Appends wait for {@link resume}. */
   #waitsForApplies = false;
   #durableIndex: number;
+  /** Appends that the WAL has not confirmed yet. */
+  #writingCount = 0;
+  /** Responses of the appends that the last sync has made durable. */
+  #due: Message[] = [];
   #installing: Promise<void> | undefined;
   /** The index of that snapshot. Stays set after a failure: the next start completes it. */
   #installingIndex: number | undefined;
@@ -174,15 +178,34 @@ export class AppendQueue {
     this.#storage.append(entries);
     this.#unapplied.add(entries);
     if (this.#loading !== undefined) this.#loading.entriesBytes += entriesSizeBytes(entries);
+    this.#writingCount++;
     this.#wal.append(hardState, entries, (error) => {
       if (error !== null) {
         this.#driver.fail(error);
         return;
       }
       this.#durableIndex = entries.at(-1)?.index ?? this.#durableIndex;
-      this.#respond(message.responses);
+      this.#written(message.responses);
       this.#pump();
     });
+  }
+
+  /**
+   * One sync ends many appends. Their responses go out together, or each would cost a write to a socket, and the
+   * leader a commit of its own.
+   */
+  #written(responses: readonly Message[]): void {
+    const isFirst = this.#due.length === 0 && responses.length > 0;
+    for (const response of responses) this.#due.push(response);
+    if (--this.#writingCount === 0) this.#respondDue();
+    else if (isFirst) queueMicrotask(() => this.#respondDue());
+  }
+
+  #respondDue(): void {
+    const due = this.#due;
+    if (due.length === 0) return;
+    this.#due = [];
+    this.#respond(due);
   }
 
   #startInstall(message: Message, snapshot: Snapshot): void {
