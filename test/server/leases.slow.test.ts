@@ -84,7 +84,9 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
         get isLeader() {
           return state.isLeader;
         },
-        get committedIndex() {
+        term: 1,
+        entries: () => [],
+        get visibleIndex() {
           return state.committedIndex;
         },
         get leader() {

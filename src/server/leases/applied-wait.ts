@@ -7,7 +7,7 @@ const MAX_WAITING = 100_000;
 
 export interface AppliedWaitDependencies {
   readonly scope: Scope;
-  readonly driver: Pick<RaftDriver, 'committedIndex'>;
+  readonly driver: Pick<RaftDriver, 'visibleIndex'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
 }
@@ -17,10 +17,10 @@ interface Waiter {
   readonly finish: (isApplied: boolean) => void;
 }
 
-/** Waits until all entries that were committed at the time of the call are applied on this member. */
+/** Waits until the leader has applied all that any member had committed at the time of the call. */
 export class AppliedWait {
   readonly #dependencies: AppliedWaitDependencies;
-  /** Ordered by index, because the commit index never decreases. */
+  /** Ordered by index within one term. */
   readonly #waiting = new Set<Waiter>();
 
   constructor(dependencies: AppliedWaitDependencies) {
@@ -30,10 +30,10 @@ export class AppliedWait {
     });
   }
 
-  /** Whether all committed entries are applied. */
+  /** Whether there is nothing to wait for. */
   get isCaughtUp(): boolean {
     const { backend, driver } = this.#dependencies;
-    return backend.consistentIndex >= driver.committedIndex;
+    return backend.consistentIndex >= driver.visibleIndex;
   }
 
   /** Resolves to whether the entries were applied in time. */
@@ -43,7 +43,7 @@ export class AppliedWait {
       return Promise.resolve(false);
     return new Promise((resolve) => {
       const waiter: Waiter = {
-        index: this.#dependencies.driver.committedIndex,
+        index: this.#dependencies.driver.visibleIndex,
         finish: (isApplied) => {
           cancel();
           this.#waiting.delete(waiter);
@@ -59,8 +59,10 @@ export class AppliedWait {
   applied(): void {
     if (this.#waiting.size === 0) return;
     const appliedIndex = this.#dependencies.backend.consistentIndex;
+    // The next leader may never reach an index that this member has announced.
+    const { isCaughtUp } = this;
     for (const waiter of this.#waiting) {
-      if (waiter.index > appliedIndex) break;
+      if (waiter.index > appliedIndex && !isCaughtUp) break;
       waiter.finish(true);
     }
   }

@@ -81,12 +81,12 @@ export class LeaseRequests {
   ): Promise<LeaseTime | undefined> {
     const { driver, primary, forwarding } = this.#dependencies;
     if (driver.isLeader) {
-      await primary.caughtUp();
+      await primary.caughtUpWith(id, withKeys);
       return this.#timeToLiveHere(id, withKeys);
     }
     const found = await this.#ask<{ lease: LeaseTime | undefined }>(caller, {
       here: async () => {
-        await primary.caughtUp();
+        await primary.caughtUpWith(id, withKeys);
         return primary.isPrimary ? { lease: primary.timeToLive(id, withKeys) } : undefined;
       },
       at: async (route) => ({ lease: await forwarding.timeToLive(route, id, withKeys) }),

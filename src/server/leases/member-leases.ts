@@ -13,6 +13,7 @@ import { LeaseCheckpoints } from './lease-checkpoints.js';
 import { LeaseForwarding } from './lease-forwarding.js';
 import { LeaseRequests } from './lease-requests.js';
 import { PeerLeaseAnswers } from './peer-lease-answers.js';
+import { PendingRevocations } from './pending-revocations.js';
 import { PrimaryLeases } from './primary-leases.js';
 
 export interface MemberLeasesOptions {
@@ -28,7 +29,7 @@ export interface MemberLeasesDependencies {
   readonly clock: Clock;
   readonly scope: Scope;
   readonly lessor: Lessor;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader' | 'committedIndex'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader' | 'term' | 'visibleIndex' | 'entries'>;
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly cluster: Pick<Cluster, 'member'>;
   readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm'>;
@@ -52,7 +53,8 @@ export class MemberLeases {
   constructor(options: MemberLeasesOptions, dependencies: MemberLeasesDependencies) {
     const appliedWait = new AppliedWait(dependencies);
     const leadership = new LeadershipCheck(options, dependencies);
-    const primary = new PrimaryLeases({ ...dependencies, appliedWait, leadership });
+    const revocations = new PendingRevocations(dependencies);
+    const primary = new PrimaryLeases({ ...dependencies, appliedWait, revocations, leadership });
     const forwarding = new LeaseForwarding(dependencies);
     this.#appliedWait = appliedWait;
     this.requests = new LeaseRequests(

@@ -4,6 +4,7 @@ import type { Caller, Lessor } from '../../lease/index.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { AppliedWait } from './applied-wait.js';
 import type { LeadershipCheck } from './leadership-check.js';
+import type { PendingRevocations } from './pending-revocations.js';
 
 /** How long a lease request waits until committed entries are applied. */
 const APPLY_TIMEOUT_MS = 1000;
@@ -36,6 +37,7 @@ export interface PrimaryLeasesDependencies {
   readonly scope: Scope;
   readonly lessor: Lessor;
   readonly appliedWait: AppliedWait;
+  readonly revocations: PendingRevocations;
   readonly leadership: LeadershipCheck;
   readonly requests: Pick<OwnRequests, 'clearLeaseCheckpoint'>;
 }
@@ -44,6 +46,7 @@ export interface PrimaryLeasesDependencies {
 export class PrimaryLeases {
   readonly #lessor: Lessor;
   readonly #appliedWait: AppliedWait;
+  readonly #revocations: PendingRevocations;
   readonly #leadership: LeadershipCheck;
   readonly #requests: Pick<OwnRequests, 'clearLeaseCheckpoint'>;
   readonly #scope: Scope;
@@ -51,6 +54,7 @@ export class PrimaryLeases {
   constructor(dependencies: PrimaryLeasesDependencies) {
     this.#lessor = dependencies.lessor;
     this.#appliedWait = dependencies.appliedWait;
+    this.#revocations = dependencies.revocations;
     this.#leadership = dependencies.leadership;
     this.#requests = dependencies.requests;
     this.#scope = dependencies.scope;
@@ -70,7 +74,8 @@ export class PrimaryLeases {
     if (!this.#leadership.isConfirmed || !this.#lessor.isPrimary) return undefined;
     const lease = this.#lessor.get(id);
     if (lease === undefined || this.#lessor.isExpired(lease)) return undefined;
-    return this.#lessor.isCheckpointed(lease) ? undefined : this.#lessor.renew(id);
+    if (this.#lessor.isCheckpointed(lease) || this.#revocations.has(id)) return undefined;
+    return this.#lessor.renew(id);
   }
 
   /** Whether a lease has expired but still exists. Only the primary knows that. */
@@ -85,6 +90,7 @@ export class PrimaryLeases {
    * cleared
    */
   async renew(id: bigint, caller: Caller = PERMANENT_CALLER): Promise<number> {
+    if (this.#lessor.isPrimary && this.#revocations.has(id)) await this.#caughtUp();
     // After each wait another member may be the leader, so start again from the beginning.
     for (;;) {
       const isLeader = await this.#leadership.confirm();
@@ -112,15 +118,20 @@ export class PrimaryLeases {
    */
   async #isGone(id: bigint): Promise<boolean> {
     if (!(await this.#leadership.confirmNow())) throw new NotPrimaryError();
-    await this.caughtUp();
-    return this.#lessor.get(id) === undefined;
+    await this.#caughtUp();
+    return this.#lessor.isPrimary && this.#lessor.get(id) === undefined;
   }
 
   /**
-   * Waits until everything committed so far is applied.
+   * Waits until {@link timeToLive} reflects every write that a member has answered so far.
    * @throws EtcdError TimeoutWaitAppliedIndex after a second
    */
-  async caughtUp(): Promise<void> {
+  async caughtUpWith(id: bigint, withKeys: boolean): Promise<void> {
+    const exists = this.#lessor.isPrimary && this.#lessor.get(id) !== undefined;
+    if (withKeys || !exists || this.#revocations.has(id)) await this.#caughtUp();
+  }
+
+  async #caughtUp(): Promise<void> {
     const isApplied = await this.#appliedWait.wait(APPLY_TIMEOUT_MS);
     if (!isApplied) throw new EtcdError('TimeoutWaitAppliedIndex');
   }

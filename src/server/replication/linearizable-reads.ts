@@ -12,7 +12,7 @@ import type { RequestIds } from './request-id.js';
 export type ReadCallback = (error: Error | null) => void;
 
 const TIMEOUT_SWEEP_MS = 250;
-/** A leader may have dropped a request for a read index, so it is repeated after this time. */
+/** While a read has waited this long, the leader is asked again. */
 const RETRY_MS = 500;
 
 export interface LinearizableReadOptions {
@@ -45,7 +45,6 @@ interface Round extends ReadCallers {
   readonly beganAtMs: number;
   /** The index that must be applied before the reads are served; undefined until the leader has answered. */
   index: number | undefined;
-  askedAtMs: number;
 }
 
 /**
@@ -132,7 +131,6 @@ export class LinearizableReads {
       confirmations,
       beganAtMs: nowMs,
       index: undefined,
-      askedAtMs: nowMs,
     };
     const id = ids.next();
     this.#rounds.set(id, round);
@@ -168,7 +166,7 @@ export class LinearizableReads {
       // The response to a later request is also valid for all earlier ones.
       for (const [id, round] of this.#rounds) {
         if (id > answered) break;
-        round.index ??= state.index;
+        round.index = Math.min(round.index ?? state.index, state.index);
         if (round.confirmations.length > 0) this.#answer(round.confirmations.splice(0), null);
       }
     }
@@ -186,11 +184,17 @@ export class LinearizableReads {
     }
   }
 
-  /** Requests to the old leader may be lost, so they are sent again. */
   leaderChanged(): void {
-    for (const [id, round] of this.#rounds) {
-      if (round.index === undefined) this.#request(id);
-    }
+    this.#askAgain();
+  }
+
+  /**
+   * A request may be lost. Or its answer is an index that a former leader had announced, and that the log never
+   * reaches. The answer to the newest request is valid for all.
+   */
+  #askAgain(): void {
+    const newest = [...this.#rounds.keys()].at(-1);
+    if (newest !== undefined) this.#request(newest);
   }
 
   #answer(callbacks: readonly ReadCallback[], error: Error | null): void {
@@ -218,9 +222,9 @@ export class LinearizableReads {
         this.#rounds.delete(id);
         this.#noteTimeout(round);
         this.#refuse(round, new EtcdError('Timeout'));
-      } else if (round.index === undefined && nowMs - round.askedAtMs >= RETRY_MS) {
-        round.askedAtMs = nowMs;
-        this.#request(id);
+      } else if (nowMs - round.beganAtMs >= RETRY_MS) {
+        this.#askAgain();
+        break;
       }
     }
     return this.#rounds.size > 0;
