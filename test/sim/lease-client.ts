@@ -36,6 +36,8 @@ export class LeaseClient {
   #grantedIndex = Number.POSITIVE_INFINITY;
   #promisedUntilMs = 0;
   #isStopped = false;
+  /** A lease that a renewal has not found, although it had time left. */
+  #missedId: bigint | undefined;
   /** How often a lease was renewed. */
   renewals = 0;
 
@@ -55,6 +57,7 @@ export class LeaseClient {
 
   /** Throws if the lease has ended early. */
   check(machines: readonly SimMachine[]): void {
+    if (this.#missedId !== undefined) throw new Error(`a renewal missed lease ${this.#missedId}`);
     if (this.#scheduler.nowMs >= this.#promisedUntilMs) return;
     for (const { life, server } of machines) {
       if (server === undefined || server.appliedIndex < this.#grantedIndex) continue;
@@ -75,6 +78,8 @@ export class LeaseClient {
       await this.#grant();
       // As clients do: they keep to a member as long as it answers. Others look for another one each time.
       const kept = this.#dice.chance(50) ? this.#dice.pick(this.#clients()) : undefined;
+      // A session renews at once, when the leader may not know of the commit yet.
+      if (renewals > 0 && !this.#isStopped) this.#renew(kept);
       for (let renewal = 0; renewal < renewals && !this.#isStopped; renewal++) {
         await this.#scheduler.sleep((this.#ttlSeconds * 1000) / RENEWALS_PER_TTL);
         this.#renew(kept);
@@ -117,6 +122,8 @@ export class LeaseClient {
         if (id === this.#id && ttl > 0) {
           this.renewals++;
           this.#promise(askedAtMs, ttl);
+        } else if (id === this.#id && this.#scheduler.nowMs < this.#promisedUntilMs) {
+          this.#missedId = id;
         }
         stream?.cancel();
       },

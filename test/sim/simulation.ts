@@ -43,7 +43,7 @@ const RESTART_MS = 1000;
 const MOST_HAPPENINGS = 30_000;
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
-/** The other members send every message, as an etcd or an earlier release does. */
+/** How many members have each departure from etcd's Raft. The others behave as an etcd does. */
 const DEPARTURE_PERCENT = 80;
 
 export interface SimulationOptions {

@@ -39,6 +39,14 @@ export const CUTS: Bias = {
   server: { electionTicks: 3, strictReconfigCheck: false },
 };
 
+/** Followers that answer long before their leader learns of the commit. */
+export const FOLLOWERS_AHEAD: Bias = {
+  ...CUTS,
+  faults: { 'the network is slow': 1, 'messages get lost': 2 },
+  writers: 8,
+  server: { ...CUTS.server, followerCommits: true, fewerMessages: true },
+};
+
 /** Elections that are not over when those who vote begin anew. */
 export const ELECTIONS: Bias = {
   members: 3,

@@ -2,7 +2,8 @@
 import { Lessor } from '../../../src/lease/index.js';
 import { LeadershipCheck } from '../../../src/server/leases/leadership-check.js';
 import { Proposals } from '../../../src/server/replication/proposals.js';
-import { HANDOVERS } from '../themes.js';
+import { RaftDriver } from '../../../src/server/replication/raft-driver.js';
+import { FOLLOWERS_AHEAD, HANDOVERS } from '../themes.js';
 import { all, getterOf, instead, type PlantedBug } from './plant.js';
 
 const { promote } = Lessor.prototype;
@@ -55,6 +56,12 @@ export const LEASE_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
     }),
     bias: { ...HANDOVERS, faults: { 'it is to lead': 1 }, leaderPercent: 0 },
+  },
+  'a renewal overlooks a grant that a follower has committed': {
+    plant: instead(RaftDriver.prototype, 'visibleIndex', {
+      get: getterOf(RaftDriver.prototype, 'committedIndex'),
+    }),
+    bias: { ...FOLLOWERS_AHEAD, writers: 1, readers: ['leases'], leases: 10, longestTtlSeconds: 1 },
   },
   'a former leader goes on ending leases': {
     plant: formerLeadersEndLeases,

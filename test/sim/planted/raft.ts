@@ -9,12 +9,12 @@ import {
 } from '../../../src/server/replication/linearizable-reads.js';
 import { Wal } from '../../../src/storage/wal/index.js';
 import { Operator } from '../operator.js';
-import { CUT_OFF, CUTS, ELECTIONS } from '../themes.js';
+import { CUT_OFF, CUTS, ELECTIONS, FOLLOWERS_AHEAD } from '../themes.js';
 import { all, instead, type Plant, type PlantedBug } from './plant.js';
 
 const { append } = Wal.prototype;
 const { members } = ClusterQueries.prototype;
-const { step, readIndex } = RawNode.prototype;
+const { step, readIndex, ready } = RawNode.prototype;
 const { isOnlyVoter } = ProgressTracker.prototype;
 const { send } = RaftCore.prototype;
 const { wait } = LinearizableReads.prototype;
@@ -91,6 +91,15 @@ const stampsConfirmOtherReads = (): (() => void) => {
   )();
 };
 
+const readsEndAtCommitIndex = instead(RawNode.prototype, 'ready', {
+  value(this: RawNode) {
+    const work = ready.call(this);
+    if (!this.isLeader) return work;
+    const readStates = work.readStates.map((read) => ({ ...read, index: this.committedIndex }));
+    return { ...work, readStates };
+  },
+});
+
 export const RAFT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a vote is forgotten': {
     plant: instead(Wal.prototype, 'append', {
@@ -134,6 +143,19 @@ export const RAFT_BUGS: Readonly<Record<string, PlantedBug>> = {
       longestPauseMs: 600,
       leaderPercent: 100,
       server: { ...CUTS.server, fewerMessages: true },
+    },
+  },
+  'a read overlooks what a follower has committed': {
+    plant: readsEndAtCommitIndex,
+    bias: FOLLOWERS_AHEAD,
+  },
+  'a follower commits by itself among five voters': {
+    plant: instead(ProgressTracker.prototype, 'isQuorumOfTwo', { value: () => true }),
+    bias: {
+      ...FOLLOWERS_AHEAD,
+      members: 5,
+      faults: { 'the cluster falls into two parts': 1 },
+      server: { ...FOLLOWERS_AHEAD.server, fewerMessages: false },
     },
   },
   'learners count for the quorum': {
