@@ -36,6 +36,8 @@ export interface ClusterOptions {
   leader?: number;
   /** Peers reach each other through `cluster.network`, which can be cut; default false. */
   withNetwork?: boolean;
+  /** Between any two members; more than 0 implies `withNetwork`. */
+  roundTripMs?: number;
 }
 
 /** How a member joins a cluster; program and flags are the cluster's unless given. */
@@ -67,8 +69,9 @@ export class Cluster {
   private constructor(options: ClusterOptions) {
     this.program = options.program ?? serverUnderTest();
     this.flags = options.flags ?? [];
-    if (options.withNetwork === true) {
-      this.network = new PeerNetwork((connection) => this.dialerOf(connection));
+    const { withNetwork = false, roundTripMs = 0 } = options;
+    if (withNetwork || roundTripMs > 0) {
+      this.network = new PeerNetwork((connection) => this.dialerOf(connection), roundTripMs);
     }
   }
 

@@ -16,10 +16,13 @@ export type FindDialer = (connection: AcceptedConnection) => Promise<string | un
  */
 export class PeerNetwork {
   private readonly findDialer: FindDialer;
+  private readonly roundTripMs: number;
   private readonly links = new Map<string, Link>();
   private readonly servers: Server[] = [];
 
-  constructor(findDialer: FindDialer) {
+  /** `roundTripMs` always applies, beside what {@link delay} adds. */
+  constructor(findDialer: FindDialer, roundTripMs = 0) {
+    this.roundTripMs = roundTripMs;
     this.findDialer = findDialer;
   }
 
@@ -82,7 +85,7 @@ export class PeerNetwork {
 
   private link(from: string, to: string): Link {
     const name = `${from} -> ${to}`;
-    const link = this.links.get(name) ?? new Link();
+    const link = this.links.get(name) ?? new Link(this.roundTripMs / 2);
     this.links.set(name, link);
     return link;
   }
@@ -106,10 +109,15 @@ export class PeerNetwork {
 
 /** One direction between two members, with the connections that carry its bytes. */
 class Link {
+  readonly baseDelayMs: number;
   delayMs = 0;
   passedBytes = 0;
   private isCut = false;
   private readonly flows = new Set<Flow>();
+
+  constructor(baseDelayMs: number) {
+    this.baseDelayMs = baseDelayMs;
+  }
 
   carry(source: Socket, target: Socket): void {
     const flow = new Flow(source, target, this);
@@ -185,7 +193,7 @@ class Flow {
   }
 
   private take(step: () => void): void {
-    const { delayMs } = this.link;
+    const delayMs = this.link.baseDelayMs + this.link.delayMs;
     if (delayMs === 0 && this.underWay === undefined) {
       step();
       return;

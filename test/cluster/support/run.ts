@@ -23,6 +23,8 @@ const LOAD: LoadOptions = sized({
 const PROGRESS_WRITES = sized({ quick: 10, full: 30, long: 150 });
 /** How often the members are compared until nothing was written meanwhile. */
 const MAX_COMPARISONS = 5;
+const ROUND_TRIP_MS = Number(process.env.KVORUM_TEST_ROUND_TRIP_MS ?? 0);
+assert.ok(ROUND_TRIP_MS >= 0, 'KVORUM_TEST_ROUND_TRIP_MS must be a number of milliseconds');
 
 /**
  * A cluster under load, with watchers, while a test does things to it; and the checks of all that its
@@ -62,9 +64,10 @@ export class ClusterRun {
     load: Partial<LoadOptions> = {},
   ): Promise<ClusterRun> {
     context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
+    if (ROUND_TRIP_MS > 0) context.diagnostic(`and KVORUM_TEST_ROUND_TRIP_MS=${ROUND_TRIP_MS}`);
     const cleanup = new CleanupList();
     context.after(() => cleanup.run());
-    const cluster = await Cluster.start(cleanup, options);
+    const cluster = await Cluster.start(cleanup, { roundTripMs: ROUND_TRIP_MS, ...options });
     const run = new ClusterRun(context, cluster, load);
     // Before the cluster is ended.
     cleanup.after(() => run.stop());
