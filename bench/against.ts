@@ -12,7 +12,7 @@ import { programAt, serverUnderTest } from '../test/support/programs.js';
 import { watchChildren } from './children.js';
 import { readCommandLine } from './command-line.js';
 import { runOnce } from './compare.js';
-import { formatRatio } from './format.js';
+import { formatFineRatio } from './format.js';
 import { MEASURES, type MeasureName, type Measures, median } from './measures.js';
 
 /** Short beside the changes of the machine's speed, long beside the time that caches take to fill. */
@@ -77,7 +77,7 @@ function describe(rounds: readonly Measures[][]): string {
     const ratios = rounds.map(([other, own]) => Number(own?.[name]) / Number(other?.[name]));
     if (ratios.some(Number.isNaN)) return [];
     const all = ratios.map((ratio) => ratio.toFixed(2)).join(' ');
-    return [`${MEASURES[name].title} ${formatRatio(median(ratios))} (${all})`];
+    return [`${MEASURES[name].title} ${formatFineRatio(median(ratios))} (${all})`];
   }).join('; ');
 }
 

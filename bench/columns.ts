@@ -9,7 +9,7 @@ import { runRounds } from './compare.js';
 import { type Contender, etcdContender, kvorumContender } from './contenders.js';
 import { benchDirectory } from './directories.js';
 import { formatNumber, formatRatio } from './format.js';
-import { MEASURE_NAMES, MEASURES, type Measures, medians } from './measures.js';
+import { MEASURE_NAMES, MEASURES, type Measures, medianRatio, medians } from './measures.js';
 import type { Row } from './rows/row.js';
 
 /** What the programs are bundled from, and what they need to run. */
@@ -34,11 +34,22 @@ function kvorumOn(node: string): Contender {
   return { name: 'kvorum', title, program };
 }
 
-function contendersOf({ alone, builds, nodes }: BenchOptions): Contender[] {
+/** From `path` or `title=path`. */
+function otherBuild(argument: string): Contender {
+  const [, title = argument, path = argument] = /^([^=/]+)=(.+)$/.exec(argument) ?? [];
+  return { name: 'kvorum', title, program: programAt(path) };
+}
+
+/** etcd, other builds, and then this one. */
+export function contendersOf({
+  alone,
+  builds,
+  nodes,
+}: Pick<BenchOptions, 'alone' | 'builds' | 'nodes'>): Contender[] {
   const etcd = alone ? undefined : etcdContender();
   return [
     ...(etcd === undefined ? [] : [etcd]),
-    ...builds.map((path): Contender => ({ name: 'kvorum', title: path, program: programAt(path) })),
+    ...builds.map(otherBuild),
     ...(nodes.length > 0 ? nodes.map(kvorumOn) : [kvorumContender()]),
   ];
 }
@@ -47,14 +58,14 @@ function printLine(cells: readonly string[]): void {
   console.log(`| ${cells.join(' | ')} |`);
 }
 
-function printRow(row: Row, [first = {}, ...others]: readonly Measures[]): void {
+function printRow(row: Row, [first = [], ...others]: readonly Measures[][]): void {
   for (const name of MEASURE_NAMES) {
-    const base = first[name];
-    const isMeasured = [first, ...others].some((measures) => measures[name] !== undefined);
+    const base = medians(first)[name];
+    const isMeasured = [first, ...others].flat().some((measures) => measures[name] !== undefined);
     if (!isMeasured || MEASURES[name].better === 'none') continue;
     const cells = others.map(
       (other) =>
-        `${formatNumber(other[name])} (${formatRatio(Number(other[name]) / Number(base))})`,
+        `${formatNumber(medians(other)[name])} (${formatRatio(medianRatio(other, first, name))})`,
     );
     printLine([row.name, MEASURES[name].title, formatNumber(base), ...cells]);
   }
@@ -79,7 +90,7 @@ export async function compareInColumns(
     }
     printRow(
       row,
-      outcomes.map(({ rounds }) => medians(rounds)),
+      outcomes.map(({ rounds }) => rounds),
     );
   }
   return isComplete;

@@ -1,6 +1,13 @@
-/** A ratio as tables show it, e.g. `×1.64`. */
+/** A ratio with two significant digits, e.g. `×1.6`: a third would be noise. */
 export function formatRatio(ratio: number | undefined): string {
-  return ratio === undefined || !Number.isFinite(ratio) ? '–' : `×${formatNumber(ratio)}`;
+  if (ratio === undefined || !Number.isFinite(ratio)) return '–';
+  const rounded = Number(ratio.toPrecision(2));
+  return `×${rounded < 10 ? rounded.toPrecision(2) : formatNumber(rounded)}`;
+}
+
+/** With a third digit, for the programs that resolve a few percent. Their ratios are not published. */
+export function formatFineRatio(ratio: number): string {
+  return Number.isFinite(ratio) ? `×${formatNumber(ratio)}` : '–';
 }
 
 /** Three significant digits, or whole numbers with separators. */

@@ -10,6 +10,16 @@ export const MEASURES = {
   quietP99Us: { title: 'p99 without a compaction, µs', better: 'lower' },
   compactionP99Us: { title: 'p99 of 4 s with a compaction and a list, µs', better: 'lower' },
   maxUs: { title: 'longest latency, µs', better: 'lower' },
+  p50Ms: { title: 'p50, ms', better: 'lower' },
+  p99Ms: { title: 'p99, ms', better: 'lower' },
+  leaderP50Ms: { title: 'at the leader: p50, ms', better: 'lower' },
+  leaderP99Ms: { title: 'at the leader: p99, ms', better: 'lower' },
+  followerP50Ms: { title: 'at a follower: p50, ms', better: 'lower' },
+  followerP99Ms: { title: 'at a follower: p99, ms', better: 'lower' },
+  slowFollowerP50Ms: { title: 'at the slow follower: p50, ms', better: 'lower' },
+  slowFollowerP99Ms: { title: 'at the slow follower: p99, ms', better: 'lower' },
+  recoveryMs: { title: 'time, ms', better: 'lower' },
+  cpuPerWriteMs: { title: 'CPU time per write, ms', better: 'lower' },
   greedyServed: { title: 'answers or events for the greedy clients', better: 'higher' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },
   cpuSeconds: { title: 'server CPU s', better: 'lower' },
@@ -106,6 +116,18 @@ export function median(values: readonly number[]): number {
   const upper = sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
   const lower = sorted[Math.floor((sorted.length - 1) / 2)] ?? Number.NaN;
   return (lower + upper) / 2;
+}
+
+/** The median of the rounds' own ratios, in which a slow spell of the machine cancels out. Undefined of none. */
+export function medianRatio(
+  rounds: readonly Measures[],
+  baseRounds: readonly Measures[],
+  name: MeasureName,
+): number | undefined {
+  const ratios = rounds
+    .map((round, index) => Number(round[name]) / Number(baseRounds[index]?.[name]))
+    .filter((ratio) => !Number.isNaN(ratio));
+  return ratios.length === 0 ? undefined : median(ratios);
 }
 
 /** The median of every measure over the rounds. */

@@ -11,7 +11,7 @@ import { watchChildren } from './children.js';
 import { type BenchOptions, readCommandLine } from './command-line.js';
 import { runOnce } from './compare.js';
 import { type Contender, etcdContender, kvorumContender } from './contenders.js';
-import { formatNumber, formatRatio } from './format.js';
+import { formatFineRatio, formatNumber } from './format.js';
 import { shareOfTime, timeForAllMs } from './load/rota.js';
 import type { Measures } from './measures.js';
 import { PODS_ROWS } from './rows/pods.js';
@@ -62,7 +62,7 @@ function printTable(outcomes: readonly Outcome[]): void {
       (Number(measures.requestsPerSecond) / shareOfTime(outcomes.length)).toFixed(0),
       inMs(measures.p50Us),
       inMs(measures.p99Us),
-      formatRatio(Number(measures.p99Us) / Number(first?.p99Us)),
+      formatFineRatio(Number(measures.p99Us) / Number(first?.p99Us)),
       inMs(measures.maxUs),
       formatNumber(measures.greedyServed),
     ];

@@ -3,7 +3,7 @@ import { renderCurves } from './chart/curves.js';
 import type { RowResult } from './compare.js';
 import { formatNumber, formatRatio } from './format.js';
 import type { Machine } from './machine.js';
-import { MEASURE_NAMES, MEASURES, type MeasureName } from './measures.js';
+import { MEASURE_NAMES, MEASURES, type MeasureName, medianRatio } from './measures.js';
 
 /** All of a run, as it is kept in JSON. */
 export interface BenchReport {
@@ -162,7 +162,5 @@ function renderFailures({ rows }: BenchReport): string[] {
 
 function ratioOf(row: RowResult, name: MeasureName | undefined): number | undefined {
   if (name === undefined) return undefined;
-  const etcd = row.medians.etcd[name];
-  const kvorum = row.medians.kvorum[name];
-  return etcd === undefined || kvorum === undefined ? undefined : kvorum / etcd;
+  return medianRatio(row.rounds.kvorum, row.rounds.etcd, name);
 }

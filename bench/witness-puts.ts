@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { Cluster } from '../test/cluster/support/cluster.js';
 import { CleanupList } from '../test/support/cleanup.js';
 import { directoryUrl, metricOf, pairAt, untilReady } from '../test/witness/pair.js';
-import { formatRatio } from './format.js';
+import { formatFineRatio } from './format.js';
 import { runJob } from './load/run-job.js';
 import { MEASURES, type Measures, median } from './measures.js';
 import { measuresOf } from './rows/row.js';
@@ -78,7 +78,7 @@ async function run(cleanup: CleanupList): Promise<void> {
         .slice(1)
         .map((round) => Number(round.get(witnessed)?.[name]) / Number(round.get(plain)?.[name]));
       const all = ratios.map((ratio) => ratio.toFixed(2)).join(' ');
-      console.log(`  ${MEASURES[name].title} ${formatRatio(median(ratios))} (${all})`);
+      console.log(`  ${MEASURES[name].title} ${formatFineRatio(median(ratios))} (${all})`);
     }
   }
   // Otherwise a member has run alone for a while, which is faster.

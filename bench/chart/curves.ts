@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { RowResult } from '../compare.js';
 import type { ContenderName } from '../contenders.js';
 import { formatNumber, formatRatio } from '../format.js';
+import { medianRatio } from '../measures.js';
 import type { BenchReport } from '../report.js';
 import type { CurvePoint } from '../rows/row.js';
 import { type ChartLine, renderLineChart } from './line-chart.js';
@@ -43,7 +44,7 @@ export function renderCurves(report: BenchReport, chartDirectory: string): strin
 function renderPoint({ x, row }: Curve['points'][number]): string {
   const { etcd, kvorum } = row.medians;
   const ratio = (name: 'requestsPerSecond' | 'p99Us' | 'cpuSecondsPer1000'): string =>
-    formatRatio((kvorum[name] ?? Number.NaN) / (etcd[name] ?? Number.NaN));
+    formatRatio(medianRatio(row.rounds.kvorum, row.rounds.etcd, name));
   const cells = [
     formatNumber(etcd.requestsPerSecond),
     formatNumber(kvorum.requestsPerSecond),
