@@ -116,7 +116,7 @@ function chooseRows(names: readonly string[]): Row[] {
   );
 }
 
-function positive(text: string, flag: string): number {
+export function positive(text: string, flag: string): number {
   const value = Number(text);
   if (!(value > 0)) throw new Error(`${flag} must be a positive number, not ${text}`);
   return value;

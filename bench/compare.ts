@@ -4,6 +4,8 @@ import { type MeasureName, type Measures, medians } from './measures.js';
 import { type CurvePoint, type Row, RowBench, type RowSettings } from './rows/row.js';
 import { TurnOrder } from './turn-order.js';
 
+export type RoundOptions = Pick<BenchOptions, 'rounds' | 'settings' | 'kvorumFlags'>;
+
 /** What came of a row: every round of both servers, or why it failed. */
 export interface RowResult {
   name: string;
@@ -27,7 +29,7 @@ export interface Outcome {
 export async function runRounds(
   row: Row,
   contenders: readonly Contender[],
-  options: BenchOptions,
+  options: RoundOptions,
   progress: (text: string) => void,
 ): Promise<Outcome[]> {
   const outcomes = contenders.map((contender): Outcome => ({ contender, rounds: [] }));
@@ -66,7 +68,7 @@ export async function runRounds(
 export async function compareRow(
   row: Row,
   contenders: readonly Contender[],
-  options: BenchOptions,
+  options: RoundOptions,
   progress: (text: string) => void,
 ): Promise<RowResult> {
   const rounds: RowResult['rounds'] = { etcd: [], kvorum: [] };
@@ -91,7 +93,7 @@ export async function compareRow(
 export async function runOnce(
   row: Row,
   contender: Contender,
-  options: BenchOptions,
+  options: RoundOptions,
 ): Promise<Measures> {
   const flags = contender.name === 'kvorum' ? options.kvorumFlags : [];
   const bench = new RowBench(contender, options.settings, { flags }, false);

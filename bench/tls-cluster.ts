@@ -5,10 +5,14 @@ import { BenchServer, type ServerOptions } from './server.js';
 
 const MEMBERS = 3;
 
-/** Three fresh members as kubeadm sets them up, with mutual TLS for clients and peers. Each was scraped once. */
+/**
+ * Three fresh members as kubeadm sets them up, with mutual TLS for clients and peers. Each was scraped once.
+ * `prepareMember` runs before a member starts, and returns flags for it alone.
+ */
 export async function startTlsCluster(
   contender: Contender,
   options: ServerOptions,
+  prepareMember?: (index: number, peerPort: number) => string[],
 ): Promise<BenchServer[]> {
   const free = await freePorts(3 * MEMBERS);
   const plans = Array.from({ length: MEMBERS }, (_, index) => {
@@ -16,7 +20,7 @@ export async function startTlsCluster(
     const metricsUrl = `http://127.0.0.1:${free.pop()}`;
     return { name: `m${index + 1}`, ports, peerUrl: `https://127.0.0.1:${ports[1]}`, metricsUrl };
   });
-  const starts = plans.map(({ name, ports, peerUrl, metricsUrl }) => {
+  const starts = plans.map(({ name, ports, peerUrl, metricsUrl }, index) => {
     const flags = [
       `--name=${name}`,
       `--listen-peer-urls=${peerUrl}`,
@@ -25,6 +29,7 @@ export async function startTlsCluster(
       `--listen-metrics-urls=${metricsUrl}`,
       ...mutualTlsFlags(benchCertificates(), '--peer-'),
       ...(options.flags ?? []),
+      ...(prepareMember?.(index, ports[1] ?? 0) ?? []),
     ];
     return BenchServer.start(contender, { ...options, flags, mutualTls: true }, ports);
   });

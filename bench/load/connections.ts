@@ -36,7 +36,11 @@ export class Connections {
     try {
       return await Promise.race([work(), this.failed]);
     } finally {
-      for (const connection of this.all) connection.close();
+      this.close();
     }
+  }
+
+  close(): void {
+    for (const connection of this.all) connection.close();
   }
 }

@@ -35,6 +35,8 @@ export interface ControlPlaneOptions extends Endpoint {
   afterFill?: () => Promise<void>;
   /** A write that fails is sent again for so long, as an API server's clients do. By default it fails the load. */
   retryForMs?: number;
+  /** An update counts as due when its timer fires, which can be a millisecond late. For latencies beside their limit. */
+  excludesTimerDelay?: boolean;
   /** What else the clients do after an update; its time is not in the latency. */
   afterUpdate?: (plane: ControlPlane, update: Update) => Promise<void>;
 }
@@ -79,14 +81,14 @@ export class ControlPlane {
   #finished = 0;
   #events = 0;
   /** One for each resource, so that its updates go on after a pause instead of repeating themselves. */
-  readonly #randoms: (() => number)[];
+  #randoms: (() => number)[] = [];
   #updating: AbortController | undefined;
 
   private constructor(options: ControlPlaneOptions) {
     this.#options = options;
     this.speed = options.speed ?? 1;
     this.#connections = new Connections(options);
-    this.#randoms = options.resources.map((_, index) => randomNumbers(index + 1));
+    this.reseed(0);
     this.#objects = options.resources.map((resource) =>
       Array.from({ length: resource.keys }, (_, index) => ({ resource, index, modRevision: 0 })),
     );
@@ -101,11 +103,40 @@ export class ControlPlane {
     return plane.#connections
       .within(async () => {
         await plane.#start();
+        plane.startUpdates();
         const result = await work(plane);
         await plane.stopUpdates();
         return result;
       })
       .finally(() => plane.#updating?.abort());
+  }
+
+  /** Creates all objects and watches, but starts no updates. The caller heeds {@link failed}, and closes it. */
+  static async open(options: ControlPlaneOptions): Promise<ControlPlane> {
+    const plane = new ControlPlane(options);
+    try {
+      await Promise.race([plane.#start(), plane.failed]);
+    } catch (error) {
+      plane.close();
+      throw error;
+    }
+    return plane;
+  }
+
+  /** Rejects when a call or a connection fails. */
+  get failed(): Promise<never> {
+    return this.#connections.failed;
+  }
+
+  close(): void {
+    this.#updating?.abort();
+    this.#connections.close();
+  }
+
+  /** Decides the objects and moments of the updates after the next {@link startUpdates}. */
+  reseed(seed: number): void {
+    const { length } = this.#options.resources;
+    this.#randoms = Array.from({ length }, (_, index) => randomNumbers(seed * length + index + 1));
   }
 
   /** The clients take turns. */
@@ -173,7 +204,6 @@ export class ControlPlane {
     await (this.#options.scheduleFill?.(() => this.#fill()) ?? this.#fill());
     await this.#options.afterFill?.();
     await this.#watch();
-    this.startUpdates();
   }
 
   async #fill(): Promise<void> {
@@ -227,7 +257,8 @@ export class ControlPlane {
       // A timer may fire early, which would shorten the latency.
       while (performance.now() < dueMs) await setTimeout(Math.max(1, dueMs - performance.now()));
       if (signal.aborted) return;
-      this.#update(object, dueMs).catch(this.#connections.fail);
+      const sinceMs = this.#options.excludesTimerDelay ? performance.now() : dueMs;
+      this.#update(object, sinceMs).catch(this.#connections.fail);
     }
   }
 

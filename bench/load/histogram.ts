@@ -18,6 +18,15 @@ export class Histogram {
     this.buckets[bucket] = (this.buckets[bucket] ?? 0) + 1;
   }
 
+  addAll(other: Histogram): void {
+    this.count += other.count;
+    this.sumUs += other.sumUs;
+    this.maxUs = Math.max(this.maxUs, other.maxUs);
+    for (const [bucket, count] of other.buckets.entries()) {
+      this.buckets[bucket] = (this.buckets[bucket] ?? 0) + count;
+    }
+  }
+
   get meanUs(): number {
     return this.count === 0 ? Number.NaN : this.sumUs / this.count;
   }

@@ -82,7 +82,7 @@ export class RowBench {
   lastResult: JobResult | undefined;
   /** The loads of a row that has a profile for each, in their order. */
   readonly phases: { title: string; result: JobResult }[] = [];
-  private readonly serverOptions: ServerOptions;
+  readonly serverOptions: ServerOptions;
   readonly profile: boolean;
   private running: BenchServer | undefined;
   private runningCluster: BenchCluster | undefined;

@@ -27,7 +27,10 @@ const MORE_COMPACTIONS = 6;
 const IDLE_SECONDS = 10;
 
 /** What API servers do beside their updates. */
-async function afterUpdate(plane: ControlPlane, { number, key, revision }: Update): Promise<void> {
+export async function afterUpdate(
+  plane: ControlPlane,
+  { number, key, revision }: Update,
+): Promise<void> {
   if (number % UPDATES_PER_READ === 0) {
     const { kvs } = await callMethod(plane.client(number + 1), KV.methods.range, { key });
     if ((kvs[0]?.modRevision ?? 0) < revision) throw new Error(`a stale read of ${key}`);
@@ -159,8 +162,8 @@ async function measure(
   };
 }
 
-async function run(bench: RowBench): Promise<Measures> {
-  const members = await bench.inTurn(() => bench.startTlsCluster());
+/** Pods, leases and events, with 200 updates a second in all. */
+export function smallClusterResources(bench: RowBench): [pods: Resource, ...others: Resource[]] {
   const keys = (full: number): number => bench.size(full, 100);
   const pods = {
     prefix: '/registry/pods/',
@@ -168,7 +171,7 @@ async function run(bench: RowBench): Promise<Measures> {
     valueBytes: 4000,
     updatesPerSecond: 70,
   };
-  const resources: Resource[] = [
+  return [
     pods,
     { prefix: '/registry/leases/', keys: keys(500), valueBytes: 500, updatesPerSecond: 90 },
     {
@@ -179,6 +182,12 @@ async function run(bench: RowBench): Promise<Measures> {
       isLeased: true,
     },
   ];
+}
+
+async function run(bench: RowBench): Promise<Measures> {
+  const members = await bench.inTurn(() => bench.startTlsCluster());
+  const resources = smallClusterResources(bench);
+  const [pods] = resources;
   const ports = members.map(({ clientPort }) => clientPort);
   return ControlPlane.run(
     {

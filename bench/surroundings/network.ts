@@ -1,0 +1,65 @@
+import { writeFileSync } from 'node:fs';
+import { NativeProgram, runTool } from './native-program.js';
+
+const DEVICE = 'delay';
+const ROUTING_TABLE = 100;
+const KERNEL_SETTINGS = {
+  // Packets from and to 127.0.0.1 may pass the device.
+  'conf/all/route_localnet': 1,
+  'conf/all/accept_local': 1,
+  'conf/all/rp_filter': 0,
+  [`conf/${DEVICE}/rp_filter`]: 0,
+  // All members have one address, so one server's connections would inherit from another's.
+  tcp_no_metrics_save: 1,
+};
+
+function ip(line: string): void {
+  runTool('ip', ...line.split(' '));
+}
+
+/** Routes chosen packets of the loopback network through `delay.c`. Use it only within `runIsolated`. */
+export class DelayedNetwork {
+  readonly #program: NativeProgram;
+  readonly #ports = new Set<number>();
+
+  private constructor(program: NativeProgram) {
+    this.#program = program;
+  }
+
+  /** At first it carries only `ping`. */
+  static async start(): Promise<DelayedNetwork> {
+    const network = new DelayedNetwork(await NativeProgram.start('delay', [DEVICE]));
+    for (const [name, value] of Object.entries(KERNEL_SETTINGS)) {
+      writeFileSync(`/proc/sys/net/ipv4/${name}`, String(value));
+    }
+    ip(`link set ${DEVICE} mtu 9000 txqueuelen 10000 up`);
+    // CUBIC is Linux's default, but not every machine's.
+    ip(`route add 127.0.0.0/8 dev ${DEVICE} src 127.0.0.1 table ${ROUTING_TABLE} congctl cubic`);
+    // The rule for local addresses has to come after ours.
+    ip('rule add priority 2 lookup local');
+    ip('rule delete priority 0');
+    network.#carry('ipproto icmp');
+    return network;
+  }
+
+  setRoundTrip(roundTripMs: number): void {
+    this.#program.set(roundTripMs * 1000);
+  }
+
+  /** Delays the connections to a port, in both directions. */
+  carryPort(port: number): void {
+    if (this.#ports.has(port)) return;
+    this.#ports.add(port);
+    this.#carry(`dport ${port}`);
+    this.#carry(`sport ${port}`);
+  }
+
+  carryEverything(): void {
+    this.#carry('to 127.0.0.0/8');
+  }
+
+  #carry(selector: string): void {
+    // `iif lo` matches what a process sends, but not what the device returns.
+    ip(`rule add priority 1 iif lo ${selector} lookup ${ROUTING_TABLE}`);
+  }
+}

@@ -1,0 +1,49 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { findOnPath } from '../../test/support/programs.js';
+
+export interface Requirement {
+  readonly title: string;
+  isMet(): boolean;
+}
+
+function program(name: string, debianPackage: string): Requirement {
+  return {
+    title: `${name} (Debian package ${debianPackage})`,
+    isMet: () => findOnPath(name) !== undefined,
+  };
+}
+
+function device(path: string): Requirement {
+  return { title: `the device ${path}`, isMet: () => existsSync(path) };
+}
+
+export const FOR_DELAY: readonly Requirement[] = [
+  { title: 'root', isMet: () => process.getuid?.() === 0 },
+  device('/dev/net/tun'),
+  program('unshare', 'util-linux'),
+  program('setpriv', 'util-linux'),
+  program('cc', 'gcc'),
+  program('ip', 'iproute2'),
+];
+
+export const FOR_ROWS: readonly Requirement[] = [
+  ...FOR_DELAY,
+  device('/dev/fuse'),
+  device('/dev/loop-control'),
+  program('losetup', 'mount'),
+  program('mkfs.ext4', 'e2fsprogs'),
+  program('openssl', 'openssl'),
+  program('ping', 'iputils-ping'),
+  program('fio', 'fio'),
+  {
+    title: 'libfuse 3.12 or newer (Debian packages libfuse3-dev and pkg-config)',
+    isMet: () => spawnSync('pkg-config', ['--atleast-version=3.12', 'fuse3']).status === 0,
+  },
+];
+
+/** A sentence that names all that is missing; undefined if nothing is. */
+export function describeMissing(requirements: readonly Requirement[]): string | undefined {
+  const missing = requirements.filter((each) => !each.isMet()).map(({ title }) => title);
+  return missing.length === 0 ? undefined : `imitated surroundings need ${missing.join(', ')}`;
+}
