@@ -54,7 +54,7 @@ export function readCommandLine(argv: readonly string[]): DistantOptions {
   return {
     rows: chooseRows(positionals),
     rounds: Math.ceil(positive(values.rounds ?? (quick ? '1' : '5'), '--rounds')),
-    settings: { quick, durationMs: seconds * 1000, warmupMs: quick ? 50 : 1000 },
+    settings: { quick, durationMs: seconds * 1000, warmupMs: quick ? 50 : 2000 },
     builds: values.build,
     kvorumFlags: values['kvorum-flag'],
     alone,

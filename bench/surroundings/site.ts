@@ -7,8 +7,10 @@ import type { DelayedNetwork } from './network.js';
 import type { DistantRow } from './rows.js';
 import { ZONES } from './surroundings.js';
 
-/** With the fill, over 20,000 writes, after which V8 has compiled their code. */
+/** With the fill, over 20,000 writes, after which V8 has compiled most of their code. */
 const WARMUP = { putsMs: 2000, callersPerMember: 16, planeMs: 12_000, planeSpeed: 4 };
+/** Then a slower pace, whose small batches take other paths, and which leaves the compiler a core. */
+const SETTLE = { planeMs: 5000, planeSpeed: 2 };
 
 /** One server's three disks, and its cluster. Rows share the cluster, since a warm-up takes longer than a row. */
 export class Site {
@@ -68,5 +70,6 @@ function warmUp(cluster: DistantCluster, bench: RowBench): Promise<void> {
     ]);
     await Promise.all(loads);
     await cluster.runControlPlane(WARMUP.planeMs, WARMUP.planeSpeed);
+    await cluster.runControlPlane(SETTLE.planeMs, SETTLE.planeSpeed);
   });
 }
