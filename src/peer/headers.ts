@@ -34,17 +34,8 @@ export const labelHeader = (label: TimelineLabel | undefined): Record<string, st
   label ? { 'X-Kvorum-Timeline': formatLabel(label) } : {};
 
 /** Undefined if an etcd or a kvorum up to early 0.3.0 has sent the headers. */
-export const labelIn = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
+export const timelineHeaderOf = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
   parseLabel(headerText(headers, 'x-kvorum-timeline'));
-
-/**
- * The request for a stream without chunks. A proxy may hold such a body back until its buffer is full, as nginx does.
- * So the request is an option of the connection, which no proxy passes on (RFC 9110 §7.6.1).
- */
-export const WITHOUT_CHUNKS = { Connection: 'close, kvorum-unchunked' } as const;
-
-export const asksForNoChunks = (headers: IncomingHttpHeaders): boolean =>
-  headers.connection === WITHOUT_CHUNKS.Connection && headers.via === undefined;
 
 /** The value of a header; empty if it is missing. `name` must be in lower case. */
 export function headerText(headers: IncomingHttpHeaders, name: string): string {
@@ -113,7 +104,7 @@ export function callOf(headers: IncomingHttpHeaders): Call | undefined {
   );
   if (clusterId === undefined || from === undefined) return undefined;
   const peerUrls = headerText(headers, 'x-peerurls').split(',').filter(isPeerUrl);
-  const timeline = labelIn(headers);
+  const timeline = timelineHeaderOf(headers);
   const host = headerText(headers, 'host');
   return { clusterId, from, peerUrls, to, host, ...(timeline && { timeline }) };
 }

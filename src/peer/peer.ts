@@ -1,3 +1,4 @@
+import type { ServerResponse } from 'node:http';
 import { onSharedGrid } from '../base/shared-intervals.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
@@ -10,7 +11,7 @@ import { RequestScope } from './request-scope.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { StreamKind } from './stream-codec.js';
 import { StreamReader } from './stream-reader.js';
-import { type OpenStream, StreamWriter } from './stream-writer.js';
+import { StreamWriter } from './stream-writer.js';
 
 /** All connections to and from one other member. */
 export class Peer {
@@ -125,8 +126,8 @@ export class Peer {
   }
 
   /** The member has opened a stream. The response's headers are sent, so messages may follow. */
-  attach(kind: StreamKind, stream: OpenStream): void {
-    this.#writers[kind].attach(stream);
+  attach(kind: StreamKind, response: ServerResponse): void {
+    this.#writers[kind].attach(response);
   }
 
   stop(): void {

@@ -5,14 +5,7 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { refuse, refuseOtherMethods, sendError, sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
 import { FrameTooLargeError, FrameTruncatedError } from './errors.js';
-import {
-  asksForNoChunks,
-  callOf,
-  headerText,
-  incompatibility,
-  labelHeader,
-  parseId,
-} from './headers.js';
+import { callOf, headerText, incompatibility, labelHeader, parseId } from './headers.js';
 import { isWireType, messageFault } from './message-check.js';
 import { decodeMessage } from './message-decoder.js';
 import type { Peer } from './peer.js';
@@ -187,13 +180,10 @@ export class RequestHandler {
       deny(412, 'to field mismatch');
       return;
     }
-    // Without chunks, messages can be written to the socket itself. A response that waits behind another has none yet.
-    const socket = asksForNoChunks(request.headers) ? response.socket : null;
-    if (socket !== null) response.removeHeader('Transfer-Encoding');
-    // The end of the connection marks the end of the stream.
-    response.writeHead(200, { Connection: 'close' });
+    // nginx would hold back a body without chunks, which is what it gets if it asks in HTTP/1.0.
+    response.writeHead(200, { Connection: 'close', 'X-Accel-Buffering': 'no' });
     response.flushHeaders();
-    peer.attach(kind, { response, output: socket ?? response });
+    peer.attach(kind, response);
   }
 
   #setClusterId(response: ServerResponse): void {

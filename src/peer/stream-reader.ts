@@ -1,12 +1,11 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
-import { readSocket } from '../base/socket-input.js';
+import { readResponse } from '../base/socket-input.js';
 import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
 import { FrameTruncatedError, PeerRequestError } from './errors.js';
-import { introduction, labelIn, supportsStreams, WITHOUT_CHUNKS } from './headers.js';
+import { introduction, supportsStreams, timelineHeaderOf } from './headers.js';
 import { isLinkHeartbeat } from './link-heartbeat.js';
 import { isForwardable, messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
@@ -68,7 +67,6 @@ export class StreamReader {
         path: `/raft/stream/${this.#kind}/${formatNodeId(settings.memberId)}`,
         headers: {
           ...introduction(settings, handlers.label?.()),
-          ...WITHOUT_CHUNKS,
           'X-Raft-To': formatNodeId(this.#peerId),
         },
         reuseConnection: false,
@@ -83,7 +81,7 @@ export class StreamReader {
     request.on('response', (response) => {
       // A refusal counts too, unless it comes from a proxy or from a member without data.
       if (response.headers['x-etcd-cluster-id'] !== undefined && !this.#scope.isClosed)
-        handlers.introduced?.(this.#peerId, labelIn(response.headers), []);
+        handlers.introduced?.(this.#peerId, timelineHeaderOf(response.headers), []);
       if (response.statusCode === 200 && supportsStreams(response.headers, settings)) {
         isOpen = true;
         if (this.#wasOpen) handlers.streamReopened?.(this.#peerId);
@@ -130,7 +128,7 @@ export class StreamReader {
       if (silentChecks > SILENCE_CHECKS) request.destroy(new PeerRequestError('i/o timeout'));
     }, periodMs);
     request.setTimeout(0);
-    readStream(response, clock, (chunk) => {
+    readResponse(response, (chunk) => {
       if (this.#scope.isClosed || isBroken) return;
       silentChecks = 0;
       const messages: Message[] = [];
@@ -253,18 +251,6 @@ export class StreamReader {
       'remote-peer-id': formatNodeId(this.#peerId),
     };
   }
-}
-
-/**
- * Passes the body to `take`. One that ends with its connection, as a kvorum sends it, is read from the socket itself.
- * One in chunks, as from etcd or a proxy, stays with Node's parser. That also reports the end of both.
- */
-function readStream(response: IncomingMessage, clock: Clock, take: (chunk: Buffer) => void): void {
-  const { headers, socket } = response;
-  response.on('data', take);
-  if (headers['transfer-encoding'] !== undefined || headers['content-length'] !== undefined) return;
-  // By then the response has passed on what arrived together with the headers.
-  clock.setImmediate(() => readSocket(socket.removeAllListeners('data'), take));
 }
 
 /**

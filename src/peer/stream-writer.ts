@@ -11,6 +11,9 @@ import { type StreamEncoder, StreamKind } from './stream-codec.js';
 /** Frames are combined to about this size before they are written. */
 const WRITE_BYTES = 256 * 1024;
 
+const CR = 0x0d;
+const LF = 0x0a;
+
 /** The names of the streams in etcd's log. */
 export const STREAM_NAMES = {
   [StreamKind.message]: 'stream Message',
@@ -18,9 +21,9 @@ export const STREAM_NAMES = {
 } as const;
 
 /** A stream whose headers are sent. */
-export interface OpenStream {
+interface OpenStream {
   readonly response: ServerResponse;
-  /** Takes the messages: the response, or its socket if it has no chunks. */
+  /** Takes the messages: the response, or its socket, for which {@link chunkOf} frames them. */
   readonly output: Writable;
 }
 
@@ -54,8 +57,7 @@ export class StreamWriter {
   }
 
   /** Uses this stream instead of an older one. */
-  attach(stream: OpenStream): void {
-    const { response, output } = stream;
+  attach(response: ServerResponse): void {
     if (this.#isStopped) {
       response.destroy();
       return;
@@ -64,7 +66,9 @@ export class StreamWriter {
       this.#log('warn', 'closed TCP streaming connection with remote peer');
       this.#detach()?.response.destroy();
     }
-    this.#stream = stream;
+    // HTTP/1.0 has no chunks, and a response that waits behind another has no socket yet.
+    const output = (response.chunkedEncoding && response.socket) || response;
+    this.#stream = { response, output };
     this.#wasFull = false;
     this.#encoder =
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
@@ -94,9 +98,10 @@ export class StreamWriter {
 
   /** Writes the waiting messages, as far as the socket takes them. */
   flush(): void {
-    const output = this.#stream?.output;
+    const stream = this.#stream;
     const queue = this.#queue;
-    if (output === undefined || queue.length === 0) return;
+    if (stream === undefined || queue.length === 0) return;
+    const { output } = stream;
     let count = 0;
     while (
       count < queue.length &&
@@ -111,8 +116,7 @@ export class StreamWriter {
         frames.push(frame);
         sizeBytes += frame.length;
       }
-      output.write(frames.length === 1 ? frames[0] : Buffer.concat(frames, sizeBytes));
-      this.#status.counters.sentBytes += sizeBytes;
+      this.#write(stream, frames, sizeBytes);
     }
     this.#queue = count === queue.length ? [] : queue.slice(count);
   }
@@ -129,8 +133,14 @@ export class StreamWriter {
     }
     if (this.#wasFull || output.destroyed || !output.writable) return;
     const frame = this.#encoder.encode(LINK_HEARTBEAT);
-    output.write(frame);
-    this.#status.counters.sentBytes += frame.length;
+    this.#write(this.#stream, [frame], frame.length);
+  }
+
+  #write({ response, output }: OpenStream, frames: readonly Buffer[], sizeBytes: number): void {
+    output.write(
+      output === response ? Buffer.concat(frames, sizeBytes) : chunkOf(frames, sizeBytes),
+    );
+    this.#status.counters.sentBytes += sizeBytes;
   }
 
   #lost(response: ServerResponse, reason: string): void {
@@ -159,4 +169,21 @@ export class StreamWriter {
       ...fields,
     });
   }
+}
+
+/** One chunk of HTTP/1.1 (RFC 9112 §7.1) in one buffer. A response would take four writes and a tick for it. */
+function chunkOf(frames: readonly Buffer[], sizeBytes: number): Buffer {
+  const digits = sizeBytes.toString(16);
+  const chunk = Buffer.allocUnsafe(digits.length + sizeBytes + 4);
+  let at = 0;
+  for (; at < digits.length; at++) chunk[at] = digits.charCodeAt(at);
+  chunk[at++] = CR;
+  chunk[at++] = LF;
+  for (const frame of frames) {
+    chunk.set(frame, at);
+    at += frame.length;
+  }
+  chunk[at++] = CR;
+  chunk[at] = LF;
+  return chunk;
 }

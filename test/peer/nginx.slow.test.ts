@@ -1,4 +1,4 @@
-/** Members whose peer URLs are reverse proxies. By default, nginx passes on chunks at once, but buffers a body without them. */
+/** Members whose peer URLs are reverse proxies. nginx has its default buffering, and the usual lines for WebSockets. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -36,7 +36,7 @@ class Nginx {
     context.after(() => this.kill());
   }
 
-  /** `version` is that of HTTP between nginx and the members. 1.0 has no chunks, so it works only without buffering. */
+  /** `version` is that of HTTP between nginx and the members. */
   #configure(version: string): void {
     const servers = this.#routes.map(
       ({ proxyPort, peerPort }) => `server {
@@ -63,7 +63,8 @@ class Nginx {
       http {
         access_log off;
         ${paths.join('\n')}
-        proxy_buffering ${version === '1.0' ? 'off' : 'on'};
+        proxy_set_header Upgrade $http_upgrade;
+        proxy_set_header Connection $http_connection;
         proxy_http_version ${version};
         ${servers.join('\n')}
       }`,

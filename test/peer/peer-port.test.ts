@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
-import { WITHOUT_CHUNKS } from '../../src/peer/headers.js';
 import { encodeMessage } from '../../src/peer/index.js';
 import { encodeMessageFrame } from '../../src/peer/message-stream.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
@@ -108,18 +107,6 @@ describe('streams', { timeout: 30_000 }, () => {
     assert.equal(answer.headers['x-server-version'], '3.7.1');
     assert.equal(answer.headers['x-etcd-cluster-id'], CLUSTER_ID.toString(16));
     assert.equal(answer.headers['transfer-encoding'], 'chunked');
-  });
-
-  test('have no chunks if a kvorum asks for that, and no proxy is in between', async (t) => {
-    const member = await startMember(t);
-    const asking = { ...GOOD_HEADERS, ...WITHOUT_CHUNKS };
-    const { headers } = await ask(member, 'GET', STREAM, asking);
-    assert.deepEqual(
-      [headers.connection, headers['transfer-encoding'], headers['content-length']],
-      ['close', undefined, undefined],
-    );
-    const proxied = await ask(member, 'GET', STREAM, { ...asking, Via: '1.1 proxy' });
-    assert.equal(proxied.headers['transfer-encoding'], 'chunked');
   });
 
   const id = PEER.toString(16);

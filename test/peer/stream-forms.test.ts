@@ -23,6 +23,16 @@ const errorsOf = (member: TestMember): unknown[] =>
 const FORMS = {
   'that ends with its connection': { head: `${HEAD}\r\n`, wrap: (bytes: Buffer) => bytes },
   'in chunks': { head: `${HEAD}Transfer-Encoding: chunked\r\n\r\n`, wrap: chunkOf },
+  'in chunks that a proxy has cut anew, with extensions': {
+    head: `${HEAD}Transfer-Encoding: chunked\r\n\r\n`,
+    wrap: (bytes: Buffer) =>
+      Buffer.concat([
+        Buffer.from('003;a="b"\r\n'),
+        bytes.subarray(0, 3),
+        Buffer.from('\r\n'),
+        chunkOf(bytes.subarray(3)),
+      ]),
+  },
   'with a length': {
     head: `${HEAD}Content-Length: 9999999\r\n\r\n`,
     wrap: (bytes: Buffer) => bytes,
@@ -38,7 +48,7 @@ async function readingMember(t: TestContext, options = {}) {
     sockets.push(socket.on('error', () => {}));
     socket.once('data', (head) => {
       if (!head.includes('/raft/stream/message/')) return;
-      assert.ok(head.includes(NO_CHUNKS));
+      assert.ok(!head.includes('unchunked'));
       stream ??= socket;
     });
   }).listen(0, '127.0.0.1');
@@ -104,34 +114,56 @@ for (const [form, { head, wrap }] of Object.entries(FORMS)) {
   });
 }
 
-/** A member, and a socket on which a made-up peer has asked for its message stream after `before`, with `header`. */
-async function writingMember(t: TestContext, before: string, header: string, options = {}) {
+test('a stream ends with its last chunk and trailers, also on an open connection', async (t) => {
+  const { member, stream } = await readingMember(t, { ioTimeoutMs: 600_000 });
+  stream.write(Buffer.concat([Buffer.from(FORMS['in chunks'].head), chunkOf(frameOf(1))]));
+  await until(() => member.received.length === 1);
+  stream.write(Buffer.concat([chunkOf(frameOf(2)), Buffer.from('0\r\nA: b\r\n\r\n')]));
+  await until(() => errorsOf(member).length > 0 && member.received.length === 2);
+  assert.deepEqual(errorsOf(member), ['EOF']);
+});
+
+/** A member, and a socket on which a made-up peer has asked for its message stream. */
+async function writingMember(
+  t: TestContext,
+  { before = '', header = '', version = '1.1' }: StreamRequest,
+  options = {},
+) {
   const member = await TestMember.start(LOCAL, t, options);
   member.transport.addPeer(PEER, ['http://127.0.0.1:1']);
   const socket = connect(member.port, '127.0.0.1').on('error', () => {});
   t.after(() => socket.destroy());
   socket.write(
-    `${before}GET /raft/stream/message/b00 HTTP/1.1\r\nHost: a\r\n${header}X-Server-Version: 3.7.1\r\n` +
+    `${before}GET /raft/stream/message/b00 HTTP/${version}\r\nHost: a\r\n${header}X-Server-Version: 3.7.1\r\n` +
       `X-Min-Cluster-Version: 3.0.0\r\nX-Etcd-Cluster-ID: ${CLUSTER_ID.toString(16)}\r\nX-Raft-To: a00\r\n\r\n`,
   );
   await until(() => member.log.some((line) => line.fields['stream-writer-type'] !== undefined));
   return { member, socket };
 }
 
-const REQUESTS = [
-  { name: 'a kvorum', before: '', header: NO_CHUNKS, hasChunks: false },
-  { name: 'an etcd or a proxy', before: '', header: '', hasChunks: true },
-  { name: 'a request behind another', before: PROBE, header: NO_CHUNKS, hasChunks: true },
-];
+interface StreamRequest {
+  /** What precedes it on its connection. */
+  readonly before?: string;
+  readonly header?: string;
+  readonly version?: string;
+}
 
-for (const { name, before, header, hasChunks } of REQUESTS) {
+const REQUESTS: Record<string, StreamRequest> = {
+  'a member or a proxy': {},
+  'kvorum 0.3.0, which asks for no chunks': { header: NO_CHUNKS },
+  'a request behind another': { before: PROBE },
+  'a proxy with HTTP/1.0': { version: '1.0' },
+};
+
+for (const [name, request] of Object.entries(REQUESTS)) {
+  const hasChunks = request.version !== '1.0';
   describe(`a stream for ${name}`, { timeout: 30_000 }, () => {
     const large = Buffer.alloc(1 << 20);
     const appends = (length: number) =>
       Array.from({ length }, (_, at) => append(LOCAL, PEER, at + 1, large));
 
     test(`has all messages ${hasChunks ? 'in' : 'without'} chunks, also after it was full`, async (t) => {
-      const { member, socket } = await writingMember(t, before, header, { ioTimeoutMs: 600_000 });
+      const { member, socket } = await writingMember(t, request, { ioTimeoutMs: 600_000 });
       const messages = appends(16);
       const frames = messages.map(encodeMessageFrame);
       const body = Buffer.concat(hasChunks ? frames.map(chunkOf) : frames);
@@ -150,7 +182,7 @@ for (const { name, before, header, hasChunks } of REQUESTS) {
     });
 
     test('is given up when nobody reads it', async (t) => {
-      const { member } = await writingMember(t, before, header, { ioTimeoutMs: 300 });
+      const { member } = await writingMember(t, request, { ioTimeoutMs: 300 });
       member.transport.send(appends(64));
       await until(() => errorsOf(member).length > 0);
       assert.equal(member.transport.statistics(PEER)?.isAttached, false);
