@@ -22,7 +22,7 @@ export interface PeerTransportOptions {
   readonly redialIntervalMs?: number;
   /** Interval between two probes of a peer: 4 s. */
   readonly probeIntervalMs?: number;
-  /** A snapshot transfer without progress is aborted after this time: 30 s. */
+  /** A snapshot without progress is aborted after this time, by its sender only if the member is silent: 30 s. */
   readonly snapshotIdleTimeoutMs?: number;
   /** While a member stores a received snapshot, this is how often it is checked that it can be reached: 2 min. */
   readonly snapshotCheckIntervalMs?: number;

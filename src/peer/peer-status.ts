@@ -14,6 +14,9 @@ export interface PeerCounters {
 /** After a failure, a stream that still works shows that the member is reachable if no other follows for this long. */
 const QUIET_MS = 5000;
 
+/** A member sends six keep-alives on each stream in this time. */
+const SILENT_AFTER_MS = 10_000;
+
 /** The state of the connection to one member. */
 export class PeerStatus {
   readonly counters: PeerCounters = {
@@ -29,6 +32,7 @@ export class PeerStatus {
   #activeSinceMs: number | undefined;
   #failedMs = Number.NEGATIVE_INFINITY;
   #answeredMs = Number.NEGATIVE_INFINITY;
+  #heardMs = Number.NEGATIVE_INFINITY;
   #lastFailure: string | undefined;
 
   constructor(id: NodeId, dependencies: { readonly clock: Clock; readonly logger: Logger }) {
@@ -48,6 +52,19 @@ export class PeerStatus {
   /** Why the last transfer has failed. */
   get lastFailure(): string | undefined {
     return this.#lastFailure;
+  }
+
+  /**
+   * Whether nothing has come from the member lately. Only this tells a sender that a link is dead and not slow: TLS, the
+   * kernel and proxies hide its progress. A member that is alive sees each byte, and hangs up when none arrives.
+   */
+  get isSilent(): boolean {
+    return this.#clock.nowMs() - this.#heardMs >= SILENT_AFTER_MS;
+  }
+
+  /** The member has posted a message. It is alive, but perhaps cannot be dialed. */
+  posted(): void {
+    this.#heardMs = this.#clock.nowMs();
   }
 
   /** The member has answered, even if it refuses: a joining member does not know the others yet. */
@@ -73,8 +90,9 @@ export class PeerStatus {
    * second stream, nothing changes, so that the state does not alternate.
    */
   heard(): void {
+    this.#heardMs = this.#clock.nowMs();
     if (this.#activeSinceMs !== undefined) return;
-    if (this.#clock.nowMs() - this.#failedMs >= QUIET_MS) this.activate();
+    if (this.#heardMs - this.#failedMs >= QUIET_MS) this.activate();
   }
 
   /** A transfer has failed. `action` and `source` say what failed: `dial` on `stream Message`. */

@@ -120,6 +120,11 @@ export class Peer {
     this.#writers.message.flush();
   }
 
+  /** The member has posted a message. */
+  posted(): void {
+    this.#status.posted();
+  }
+
   /** Sends a snapshot; resolves when the transfer has ended, successful or not. */
   sendSnapshot(snapshot: OutgoingSnapshot): Promise<void> {
     return this.#snapshots.send(snapshot);

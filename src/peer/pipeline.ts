@@ -10,6 +10,8 @@ import type { RequestScope } from './request-scope.js';
 
 /** Number of concurrent POST requests to one member. */
 const CONCURRENT_POSTS = 4;
+/** 32 kbit/s. A slower request counts as lost: one connection can die while its member is heard on others. */
+const SLOWEST_BYTES_PER_MS = 4;
 
 export interface PipelineDependencies {
   readonly context: PeerContext;
@@ -65,10 +67,12 @@ export class Pipeline {
 
   /** Never rejects. */
   async #post(message: Message): Promise<void> {
-    const { settings, handlers } = this.#context;
+    const { settings, handlers, clock } = this.#context;
     const url = this.#picker.pick();
     try {
       const body = encodeMessage(message);
+      const dueMs = clock.nowMs() + body.length / SLOWEST_BYTES_PER_MS;
+      const mayBeMoving = (): boolean => !this.#status.isSilent && clock.nowMs() < dueMs;
       const answer = await this.#scope.exchange(
         {
           url,
@@ -82,7 +86,7 @@ export class Pipeline {
           // On a reused connection, a request may be sent twice, and a proposal would then be applied twice.
           reuseConnection: message.type !== MessageType.propose,
         },
-        { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs },
+        { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs, mayBeMoving },
         body,
       );
       checkPostAnswer(answer);

@@ -83,7 +83,9 @@ export class RequestHandler {
     const urls = headerText(request.headers, 'x-peerurls');
     if (from !== undefined && urls !== '') this.#directory.addRemote(from, urls.split(','));
     const call = callOf(request.headers);
-    if (call) this.#context.handlers.introduced?.(call.from, call.timeline, call.peerUrls);
+    if (call === undefined) return;
+    this.#directory.peer(call.from)?.posted();
+    this.#context.handlers.introduced?.(call.from, call.timeline, call.peerUrls);
   }
 
   async #takePost(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -12,6 +12,8 @@ export interface RequestTimeouts {
   readonly connectMs: number;
   /** How long the connection may be idle. */
   readonly idleMs: number;
+  /** Asked after each `idleMs`: whether to wait on, because the body may still be crossing a slow link. */
+  readonly mayBeMoving?: () => boolean;
   /** Time limit for the whole exchange; undefined: no limit as long as data is transferred. */
   readonly totalMs?: number | undefined;
 }
@@ -46,15 +48,22 @@ export class RequestScope extends Scope {
     const opened = this.#connector.request(request);
     const fail = (reason: string) => opened.destroy(new PeerRequestError(reason));
     const forget = this.onClose(() => fail('stopped'));
-    const { connectMs, idleMs, totalMs } = timeouts;
+    const { connectMs, idleMs, totalMs, mayBeMoving } = timeouts;
     const cancelConnect = this.setTimeout(() => fail('dial timeout'), connectMs);
     const cancelTotal =
       totalMs === undefined ? undefined : this.setTimeout(() => fail('deadline exceeded'), totalMs);
     opened.once('socket', (socket) => {
       if (socket.connecting) socket.once('connect', cancelConnect);
       else cancelConnect();
+      // The request would report only the first timeout of its socket.
+      const onIdle = (): void => {
+        if (mayBeMoving?.() === true) socket.setTimeout(idleMs);
+        else fail('i/o timeout');
+      };
+      socket.on('timeout', onIdle);
+      opened.once('close', () => socket.off('timeout', onIdle));
     });
-    opened.setTimeout(idleMs, () => fail('i/o timeout'));
+    opened.setTimeout(idleMs);
     opened.once('close', () => {
       cancelConnect();
       cancelTotal?.();

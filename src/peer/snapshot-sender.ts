@@ -12,6 +12,11 @@ import { checkPostAnswer, isRemovedResponse } from './post.js';
 import { answerOf, type RequestScope } from './request-scope.js';
 
 const KEEP_ALIVE_MS = 30_000;
+/**
+ * How long a piece may wait for the socket while the member is heard. A full socket takes more only after up to 1.4 MB
+ * have left. There is a limit because one connection can die alone.
+ */
+const MAX_PIECE_WAIT_MS = 5 * 60_000;
 
 export interface SnapshotSenderDependencies {
   readonly context: PeerContext;
@@ -76,7 +81,10 @@ export class SnapshotSender {
   }
 
   async #post(snapshot: OutgoingSnapshot, url: PeerUrl): Promise<void> {
-    const { settings } = this.#context;
+    const { settings, clock } = this.#context;
+    const progress = { atMs: clock.nowMs() };
+    const mayBeMoving = (): boolean =>
+      !this.#status.isSilent && clock.nowMs() - progress.atMs < MAX_PIECE_WAIT_MS;
     const request = this.#scope.open(
       {
         url,
@@ -88,14 +96,14 @@ export class SnapshotSender {
         },
         reuseConnection: false,
       },
-      { connectMs: settings.dialTimeoutMs, idleMs: settings.snapshotIdleTimeoutMs },
+      { connectMs: settings.dialTimeoutMs, idleMs: settings.snapshotIdleTimeoutMs, mayBeMoving },
     );
     const answer = answerOf(request);
     const refusal = answer.then((early) => {
       checkPostAnswer(early);
       throw new PeerRequestError('the answer came before the end of the snapshot');
     });
-    const body = this.#writeBody(request, snapshot);
+    const body = this.#writeBody(request, snapshot, progress);
     let cancelCheck = (): void => {};
     try {
       await Promise.race([refusal, body]);
@@ -125,7 +133,11 @@ export class SnapshotSender {
     }, settings.snapshotCheckIntervalMs);
   }
 
-  async #writeBody(request: ClientRequest, snapshot: OutgoingSnapshot): Promise<void> {
+  async #writeBody(
+    request: ClientRequest,
+    snapshot: OutgoingSnapshot,
+    progress: { atMs: number },
+  ): Promise<void> {
     const { counters } = this.#status;
     const head = encodeMessageFrame(snapshot.message);
     request.write(head);
@@ -134,6 +146,7 @@ export class SnapshotSender {
       if (request.destroyed) throw new PeerRequestError('connection closed');
       counters.sentBytes += chunk.length;
       await write(request, chunk);
+      progress.atMs = this.#context.clock.nowMs();
     }
   }
 }

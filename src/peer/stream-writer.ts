@@ -74,6 +74,7 @@ export class StreamWriter {
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
     response.setTimeout(0);
     output.on('drain', () => this.flush());
+    response.on('timeout', () => this.#stalled(response));
     response.on('error', (error) => this.#lost(response, error.message));
     response.on('close', () => this.#lost(response, 'connection closed'));
     this.#status.activate();
@@ -141,6 +142,13 @@ export class StreamWriter {
       output === response ? Buffer.concat(frames, sizeBytes) : chunkOf(frames, sizeBytes),
     );
     this.#status.counters.sentBytes += sizeBytes;
+  }
+
+  /** The socket has shown no progress, which it also does on a slow link. */
+  #stalled(response: ServerResponse): void {
+    if (this.#stream?.response !== response) response.destroy();
+    else if (this.#status.isSilent) this.#lost(response, 'i/o timeout');
+    else response.setTimeout(this.#context.settings.ioTimeoutMs);
   }
 
   #lost(response: ServerResponse, reason: string): void {

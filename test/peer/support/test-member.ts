@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { systemClock } from '../../../src/base/clock.js';
+import { type Clock, systemClock } from '../../../src/base/clock.js';
 import type { LogFields, Logger } from '../../../src/base/logger.js';
 import {
   PEER_SERVER_OPTIONS,
@@ -59,15 +59,21 @@ export class TestMember implements PeerHandlers {
     id: NodeId,
     cleanup: Cleanup,
     options: Partial<PeerTransportOptions> = {},
+    clock: Clock = systemClock,
   ): Promise<TestMember> {
     const server = createServer(PEER_SERVER_OPTIONS).listen(0, '127.0.0.1');
     await once(server, 'listening');
-    const member = new TestMember(id, server, options);
+    const member = new TestMember(id, server, options, clock);
     cleanup.after(() => member.stop());
     return member;
   }
 
-  constructor(id: NodeId, server: Server, options: Partial<PeerTransportOptions>) {
+  constructor(
+    id: NodeId,
+    server: Server,
+    options: Partial<PeerTransportOptions>,
+    clock: Clock = systemClock,
+  ) {
     this.id = id;
     this.#server = server;
     this.transport = new PeerTransport(
@@ -78,7 +84,7 @@ export class TestMember implements PeerHandlers {
         electionTimeoutMs: 1000,
         ...options,
       },
-      { clock: systemClock, logger: recordingLogger(this.log), handlers: this },
+      { clock, logger: recordingLogger(this.log), handlers: this },
     );
     server.on('request', (request, response) => {
       if (this.transport.handle(request, response)) return;
