@@ -120,6 +120,12 @@ export class Peer {
     this.#writers.message.flush();
   }
 
+  /** The member has accepted or rejected an append. */
+  appendAnswered(): void {
+    this.#writers.msgapp.appendAnswered();
+    this.#writers.message.appendAnswered();
+  }
+
   /** The member has posted a message. */
   posted(): void {
     this.#status.posted();

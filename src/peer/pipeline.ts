@@ -12,6 +12,8 @@ import type { RequestScope } from './request-scope.js';
 const CONCURRENT_POSTS = 4;
 /** 32 kbit/s. A slower request counts as lost: one connection can die while its member is heard on others. */
 const SLOWEST_BYTES_PER_MS = 4;
+/** Smaller appends are repeated: a copy costs little, and overtakes one whose connection hangs. */
+const LARGE_APPEND_BYTES = 16 * 1024;
 
 export interface PipelineDependencies {
   readonly context: PeerContext;
@@ -31,6 +33,7 @@ export class Pipeline {
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
   #waiting: Message[] = [];
+  readonly #active = new Set<Message>();
   #activeCount = 0;
 
   constructor(peerId: NodeId, dependencies: PipelineDependencies) {
@@ -44,6 +47,7 @@ export class Pipeline {
   /** Queues `message`; returns false if too many are waiting. */
   enqueue(message: Message): boolean {
     if (this.#scope.isClosed) return false;
+    if (this.#isUnderWay(message)) return true;
     if (this.#activeCount < CONCURRENT_POSTS) {
       this.#activeCount++;
       void this.#work(message);
@@ -54,13 +58,24 @@ export class Pipeline {
     return true;
   }
 
+  /** A leader that probes repeats its append after each heartbeat. The copies would fill a slow link. */
+  #isUnderWay({ type, term, index, entries }: Message): boolean {
+    if (type !== MessageType.append || entries.length === 0) return false;
+    return [...this.#active, ...this.#waiting].some(
+      (other) =>
+        other.type === type && other.term === term && other.index === index && isLarge(other),
+    );
+  }
+
   async #work(first: Message): Promise<void> {
     for (
       let message: Message | undefined = first;
       message !== undefined && !this.#scope.isClosed;
       message = this.#waiting.shift()
     ) {
+      this.#active.add(message);
       await this.#post(message);
+      this.#active.delete(message);
     }
     this.#activeCount--;
   }
@@ -113,3 +128,6 @@ export class Pipeline {
     if (isRemovedResponse(error)) handlers.removedFromCluster(this.#peerId);
   }
 }
+
+const isLarge = ({ entries }: Message): boolean =>
+  entries.reduce((sum, { data }) => sum + data.length, 0) >= LARGE_APPEND_BYTES;

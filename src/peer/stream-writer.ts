@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
-import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
+import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import { AppendStreamEncoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
 import { LINK_HEARTBEAT } from './link-heartbeat.js';
@@ -40,6 +40,8 @@ export class StreamWriter {
   #queue: Message[] = [];
   #stream: OpenStream | undefined;
   #encoder: StreamEncoder = new MessageStreamEncoder();
+  /** Where the last entries on this stream begin, until the member answers an append. */
+  #unanswered: Pick<Message, 'term' | 'index'> | undefined;
   /** At the last keep-alive. */
   #wasFull = false;
   #isStopped = false;
@@ -70,6 +72,7 @@ export class StreamWriter {
     const output = (response.chunkedEncoding && response.socket) || response;
     this.#stream = { response, output };
     this.#wasFull = false;
+    this.#unanswered = undefined;
     this.#encoder =
       this.#kind === StreamKind.append ? new AppendStreamEncoder() : new MessageStreamEncoder();
     response.setTimeout(0);
@@ -84,8 +87,26 @@ export class StreamWriter {
   /** Queues `message` for {@link flush}; returns false if too many are waiting. There must be an open stream. */
   enqueue(message: Message): boolean {
     if (this.#queue.length >= this.#context.settings.streamQueueLength) return false;
-    this.#queue.push(message);
+    this.#queue.push(this.#withoutRepeatedEntries(message));
     return true;
+  }
+
+  /** The member has answered an append, so entries that Raft repeats from now on are really missing. */
+  appendAnswered(): void {
+    this.#unanswered = undefined;
+  }
+
+  /**
+   * A leader that probes repeats its append after each heartbeat, which is faster than a slow link carries it. The stream
+   * will deliver the first copy. Should the member drop that, it answers the empty append, and Raft sends the entries again.
+   */
+  #withoutRepeatedEntries(message: Message): Message {
+    if (message.type !== MessageType.append || message.entries.length === 0) return message;
+    const { term, index } = message;
+    if (this.#unanswered?.index === index && this.#unanswered.term === term)
+      return { ...message, entries: [] };
+    this.#unanswered = { term, index };
+    return message;
   }
 
   stop(): void {

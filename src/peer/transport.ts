@@ -60,7 +60,7 @@ export class PeerTransport {
       limitedLog: new LimitedLog({ clock, logger }),
       connector: dependencies.connector ?? new NodePeerConnector(options.tls, undefined, logger),
       handlers,
-      inbox: new Inbox({ scope: clock, receive: (messages) => handlers.receive(messages) }),
+      inbox: new Inbox({ scope: clock, receive: (messages) => this.#receive(messages) }),
       reports: new Reports({ scope: clock, handlers }),
     };
     this.#requestHandler = new RequestHandler(this.#context, {
@@ -210,6 +210,13 @@ export class PeerTransport {
     this.#remotes.clear();
     await Promise.all([this.#requestHandler.stop(), ...this.#snapshots]);
     this.#context.connector.close();
+  }
+
+  #receive(messages: readonly Message[]): void {
+    for (const { type, from } of messages) {
+      if (type === MessageType.appendResponse) this.#peers.get(from)?.appendAnswered();
+    }
+    this.#context.handlers.receive(messages);
   }
 
   #refuse(message: Message): void {

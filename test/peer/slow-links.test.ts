@@ -16,9 +16,9 @@ import type { AddressInfo, Socket } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
 import { introduction } from '../../src/peer/headers.js';
 import { encodeMessage } from '../../src/peer/message-encoder.js';
-import { encodeMessageFrame } from '../../src/peer/message-stream.js';
+import { encodeMessageFrame, MessageStreamDecoder } from '../../src/peer/message-stream.js';
 import { toSettings } from '../../src/peer/options.js';
-import type { Message } from '../../src/raft/index.js';
+import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { until } from '../support/wait.js';
 import {
@@ -176,4 +176,45 @@ describe('without visible progress', () => {
       assert.equal(timeOut(socket), 'given up');
     });
   }
+});
+
+describe('an append that Raft repeats', () => {
+  const probe = append(LOCAL, PEER, 7, LARGE.subarray(0, 100_000));
+
+  /** Opens a stream. The returned function sends messages, and counts the entries that arrive in each. */
+  async function streamOf(link: Link): Promise<(...messages: Message[]) => Promise<number[]>> {
+    const decoder = new MessageStreamDecoder();
+    const arrived: Message[] = [];
+    (await link.openStream()).body.on('data', (chunk: Buffer) => decoder.push(chunk, arrived));
+    return async (...messages) => {
+      link.member.transport.send(messages);
+      await until(() => arrived.length === messages.length);
+      return arrived.splice(0).map(({ entries }) => entries.length);
+    };
+  }
+
+  test('has entries again only after an answer, on a new stream, or in a new term', async (t) => {
+    const link = await Link.start(t);
+    const send = await streamOf(link);
+    const answer = { from: PEER, to: LOCAL, term: 3 };
+    assert.deepEqual(await send(probe, probe), [1, 0]);
+    await link.hear('stream', createMessage({ ...answer, type: MessageType.heartbeatResponse }));
+    assert.deepEqual(await send(probe), [0]);
+    await link.hear('stream', createMessage({ ...answer, type: MessageType.appendResponse }));
+    assert.deepEqual(await send(probe, probe), [1, 0]);
+    const sendAnew = await streamOf(link);
+    assert.deepEqual(await sendAnew(probe, { ...probe, term: 4 }), [1, 1]);
+  });
+
+  test('is posted again only after its POST has ended', async (t) => {
+    const link = await Link.start(t);
+    const { transport } = link.member;
+    const postCount = (): number => link.requests.filter(({ method }) => method === 'POST').length;
+    transport.send([probe, probe, probe]);
+    assert.equal(postCount(), 1);
+    timeOut(await link.postingSocket());
+    await until(() => transport.statistics(PEER)?.sentFailures === 1);
+    transport.send([probe]);
+    assert.equal(postCount(), 2);
+  });
 });

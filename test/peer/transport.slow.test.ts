@@ -191,13 +191,14 @@ describe('messages', DEFAULTS, () => {
 describe('broken connections', DEFAULTS, () => {
   test('are made again at once, also after a break in mid-record', async (t) => {
     const { a, b, toA } = await pair(t);
+    let index = 0;
     for (const limit of [300, 431, 777, 1234]) {
       // What A sends goes over the streams that B opened at A.
       toA.breakAfter(limit);
       toA.breakAll();
       const lostBefore = b.warnings('lost TCP streaming connection with remote peer').length;
       await until(() => {
-        a.transport.send([append(A, B, 10, Buffer.alloc(100)), heartbeat(A, B, 1)]);
+        a.transport.send([append(A, B, ++index, Buffer.alloc(100)), heartbeat(A, B, 1)]);
         return b.warnings('lost TCP streaming connection with remote peer').length > lostBefore + 3;
       });
       toA.breakAfter(undefined);
@@ -207,7 +208,7 @@ describe('broken connections', DEFAULTS, () => {
     // Whatever was cut off, nothing arrived that was not sent.
     for (const message of b.received) {
       if (message.type === MessageType.append) {
-        assert.equal(message.index, 10);
+        assert.equal(message.index, message.commit);
         assert.equal(message.entries[0]?.data.length, 100);
       } else assert.deepEqual(message, heartbeat(A, B, 1));
     }
