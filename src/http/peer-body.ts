@@ -36,7 +36,10 @@ export function withBody(
     request.resume();
   });
   request.once('end', () => {
-    if (!isRefused) take(Buffer.concat(chunks, sizeBytes));
+    if (isRefused) return;
+    // The socket's timer would also cut off an answer that takes long to prepare, or to cross a slow link.
+    request.setTimeout(0);
+    take(Buffer.concat(chunks, sizeBytes));
   });
   // The connection is closed, so no response is possible.
   request.once('error', () => {});

@@ -67,6 +67,8 @@ export interface MemberRequest {
   readonly reuseConnection?: boolean;
   /** Replaces the default timeout. */
   readonly timeoutMs?: number;
+  /** The timeout limits only silence, for a large response that may cross a slow link. */
+  readonly lastsWhileMoving?: boolean;
   /** Size limit of the response; default 4 MiB. */
   readonly maxAnswerBytes?: number;
 }
@@ -252,7 +254,11 @@ export class ClusterQueries {
         headers: { ...headers, ...length },
         reuseConnection,
       },
-      { connectMs: timeoutMs, idleMs: timeoutMs, totalMs: timeoutMs },
+      {
+        connectMs: timeoutMs,
+        idleMs: timeoutMs,
+        totalMs: request.lastsWhileMoving ? undefined : timeoutMs,
+      },
       body,
       request.maxAnswerBytes,
     );

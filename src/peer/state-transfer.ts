@@ -96,7 +96,7 @@ export async function fetchState(
   waitsLong = false,
 ): Promise<{ offer: StateOffer; pieces: AsyncIterable<Buffer> }> {
   const post = async (path: string, request: Buffer, timeoutMs: number): Promise<Buffer> => {
-    const limits = { timeoutMs, maxAnswerBytes: MAX_PIECE_BYTES };
+    const limits = { timeoutMs, lastsWhileMoving: true, maxAnswerBytes: MAX_PIECE_BYTES };
     const { status, body } = await queries.exchange(url, {
       method: 'POST',
       path,

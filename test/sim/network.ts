@@ -168,7 +168,7 @@ export class ProcessNetwork implements PeerNetwork {
     /** Each fails one request. */
     const open = new Set<() => void>();
     return {
-      exchange: ({ url, method, path, headers }, { totalMs = 5000 }, body) =>
+      exchange: ({ url, method, path, headers }, { idleMs, totalMs = idleMs }, body) =>
         new Promise<Answer>((resolve, reject) => {
           const end = (answer?: Answer): void => {
             open.delete(end);
