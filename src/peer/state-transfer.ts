@@ -4,7 +4,9 @@
  *
  * 1. `POST /kvorum/state` freezes the state, and is answered with a {@link StateOffer}.
  * 2. `POST /kvorum/state/piece` is answered with the bytes from an offset on; none at the end.
+ * 3. While a piece arrives, requests for an impossible offset are refused, but keep the state frozen.
  */
+import type { Clock } from '../base/clock.js';
 import type { ClusterQueries } from './cluster-queries.js';
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
@@ -16,6 +18,9 @@ const LONG_OFFER_TIMEOUT_MS = 5 * 60_000;
 export const STATE_TIMEOUT_MS = 30_000;
 /** A piece ends after a few megabytes, but never within a value. */
 const MAX_PIECE_BYTES = 1 << 30;
+/** The donor cannot see a piece cross a slow link, and ends a transfer after 30 s without a request. */
+const REMINDER_INTERVAL_MS = 10_000;
+const IMPOSSIBLE_OFFSET = 10 ** 15 - 1;
 
 export interface StateRequest {
   readonly clusterId: bigint;
@@ -90,7 +95,7 @@ export function encodeStateOffer({ confState, v2Store, ...rest }: StateOffer): B
  * @throws PeerRequestError (404 from an etcd or an earlier kvorum), or the system's error
  */
 export async function fetchState(
-  queries: Pick<ClusterQueries, 'exchange'>,
+  { queries, clock }: { readonly queries: Pick<ClusterQueries, 'exchange'>; readonly clock: Clock },
   url: string,
   { clusterId, memberId, minIndex, dataFormat }: StateRequest,
   waitsLong = false,
@@ -111,9 +116,13 @@ export async function fetchState(
   const offerTimeoutMs = waitsLong ? LONG_OFFER_TIMEOUT_MS : STATE_TIMEOUT_MS;
   const { text, count } = fieldsOf(await post(STATE_PATH, request, offerTimeoutMs));
   const transfer = text('transfer');
+  const pieceAt = (offset: number): Promise<Buffer> =>
+    post(STATE_PIECE_PATH, encode({ transfer, offset }), STATE_TIMEOUT_MS);
+  const remind = (): void => void pieceAt(IMPOSSIBLE_OFFSET).catch(() => {});
   async function* pieces(): AsyncGenerator<Buffer> {
     for (let offset = 0; ; ) {
-      const piece = await post(STATE_PIECE_PATH, encode({ transfer, offset }), STATE_TIMEOUT_MS);
+      const stopReminders = clock.setInterval(remind, REMINDER_INTERVAL_MS);
+      const piece = await pieceAt(offset).finally(stopReminders);
       if (piece.length === 0) return;
       offset += piece.length;
       yield piece;

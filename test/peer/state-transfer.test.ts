@@ -29,8 +29,9 @@ async function firstPiece(t: TestContext) {
   t.after(() => server.close().closeAllConnections());
   const network = new HttpPeerNetwork(new NodePeerConnector());
   const queries = new ClusterQueries({ timeoutMs: 1 }, { clock, network });
+  t.after(() => queries.close());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const { pieces } = await fetchState(queries, url, REQUEST);
+  const { pieces } = await fetchState({ queries, clock }, url, REQUEST);
   const piece = pieces[Symbol.asyncIterator]().next();
   await until(() => responses.length > 0);
   return { clock, piece, response: responses[0] as ServerResponse };

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parseLineageName } from '../../src/backup/lineage.js';
+import { ClusterQueries } from '../../src/peer/index.js';
 import type { StateRequest } from '../../src/peer/state-transfer.js';
 import { StateDonor } from '../../src/server/snapshots/state-donor.js';
 import type { SimMachine } from '../sim/member.js';
@@ -374,6 +375,26 @@ test('initial members begin one timeline of the backup', async () => {
     await cluster.run(SAVE_MS);
     assert.equal(cluster.bucket?.names.filter(parseLineageName).length, 1, `seed ${seed}`);
   }
+});
+
+test('a donor keeps its state while a piece crosses a slow link', async (context) => {
+  const cluster = await SimCluster.serving({ server: PARTIAL_LOG });
+  await write(cluster, 'k');
+  await cluster.run(PURGE_MS);
+  const offers = context.mock.method(StateDonor.prototype, 'offer');
+  const { exchange } = ClusterQueries.prototype;
+  context.mock.method(
+    ClusterQueries.prototype,
+    'exchange',
+    async function (this: ClusterQueries, ...[url, request]: Parameters<typeof exchange>) {
+      const answer = await exchange.call(this, url, request);
+      if (String(request.body).endsWith('offset=0')) await cluster.scheduler.sleep(45_000);
+      return answer;
+    },
+  );
+  damageAtRest(cluster, cluster.a);
+  await untilServing(cluster, cluster.a);
+  assert.equal(offers.mock.callCount(), 1);
 });
 
 test('a repair tries all members before it waits long for the offer of one', async (context) => {

@@ -92,6 +92,8 @@ export class StateDonor {
   /** The next bytes of a transfer; none at its end. Throws as {@link offer} does. */
   async piece({ transfer: name, offset }: PieceRequest): Promise<Buffer> {
     const transfer = this.#transfer;
+    // Also a request that is refused shows that the member is still receiving.
+    if (transfer?.name === name && !this.#isBusy) this.#restartTimer();
     if (transfer?.name !== name || transfer.offset !== offset)
       throw refusal('busy', 'no such transfer');
     return await this.#alone(async () => {
@@ -116,12 +118,7 @@ export class StateDonor {
     try {
       const result = await answer();
       signal.throwIfAborted();
-      if (this.#transfer !== undefined) {
-        this.#transfer.cancelTimer = this.#dependencies.scope.setTimeout(
-          () => void this.#end(),
-          IDLE_MS,
-        );
-      }
+      this.#restartTimer();
       return result;
     } catch (error) {
       await this.#end();
@@ -129,6 +126,13 @@ export class StateDonor {
     } finally {
       this.#isBusy = false;
     }
+  }
+
+  #restartTimer(): void {
+    const transfer = this.#transfer;
+    if (transfer === undefined) return;
+    transfer.cancelTimer();
+    transfer.cancelTimer = this.#dependencies.scope.setTimeout(() => void this.#end(), IDLE_MS);
   }
 
   /** Never rejects. */

@@ -128,7 +128,7 @@ async function stage(
     minIndex: Math.max(log.reachIndex, 1),
     dataFormat: DATA_FORMAT,
   };
-  const { offer, pieces } = await fetchState(queries, url, request, waitsLong);
+  const { offer, pieces } = await fetchState({ queries, clock }, url, request, waitsLong);
   if (isForeignState(offer, log)) {
     throw new PeerRequestError(`its entry ${offer.index} is from another timeline`);
   }
