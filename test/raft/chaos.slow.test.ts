@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from '../support/fast-check.js';
 import { isLong, sized } from '../support/size.js';
@@ -29,8 +30,8 @@ const raft = fc.record({
   maxUncommittedSizeBytes: fc.constantFrom(100, 1_000_000),
 });
 
-/** Most members have the option. The others talk as an etcd does. */
-const fewerMessages = fc.array(fc.constantFrom(true, true, true, false), {
+/** Most members have an option. The others talk as an etcd does. */
+const hasOption = fc.array(fc.constantFrom(true, true, true, false), {
   minLength: 7,
   maxLength: 7,
 });
@@ -38,16 +39,20 @@ const fewerMessages = fc.array(fc.constantFrom(true, true, true, false), {
 const tape = (length: number) =>
   fc.array(fc.nat(0xffff_ffff), { minLength: length / 2, maxLength: length, size: 'max' });
 
-function check(name: string, plan: fc.Arbitrary<ChaosPlan>): void {
-  test(name, () => {
+function check(name: string, plan: fc.Arbitrary<ChaosPlan>, { minFollowerCommits = 0 } = {}): void {
+  test(name, (t) => {
+    let followerCommits = 0;
     fc.assert(
       fc.property(plan, (chosen) => {
         const chaos = new Chaos(chosen);
         chaos.run();
         chaos.recover();
+        followerCommits += chaos.cluster.checker.followerCommits;
       }),
       parameters,
     );
+    t.diagnostic(`${followerCommits} times a follower committed first`);
+    assert.ok(followerCommits >= minFollowerCommits);
   });
 }
 
@@ -59,7 +64,8 @@ check(
     members: fc.integer({ min: 3, max: 7 }),
     spares: fc.constant(0),
     raft,
-    fewerMessages,
+    fewerMessages: hasOption,
+    followerCommits: hasOption,
     crashes: fc.constant(0),
     partitions: fc.constantFrom(0, 5, 20),
     changes: fc.constant(0),
@@ -73,7 +79,8 @@ check(
     members: fc.integer({ min: 1, max: 5 }),
     spares: fc.constant(0),
     raft,
-    fewerMessages,
+    fewerMessages: hasOption,
+    followerCommits: hasOption,
     crashes: fc.constantFrom(5, 20, 60),
     partitions: fc.constantFrom(0, 5, 20),
     changes: fc.constant(0),
@@ -87,10 +94,27 @@ check(
     members: fc.integer({ min: 1, max: 4 }),
     spares: fc.integer({ min: 0, max: 3 }),
     raft,
-    fewerMessages,
+    fewerMessages: hasOption,
+    followerCommits: hasOption,
     crashes: fc.constantFrom(0, 10),
     partitions: fc.constantFrom(0, 5),
     changes: fc.constantFrom(20, 60),
     steps,
   }),
+);
+
+check(
+  'followers that commit by themselves lose nothing, and no read misses it',
+  fc.record({
+    members: fc.constantFrom(2, 3, 3),
+    spares: fc.integer({ min: 0, max: 1 }),
+    raft,
+    fewerMessages: hasOption,
+    followerCommits: hasOption,
+    crashes: fc.constantFrom(0, 5, 20),
+    partitions: fc.constantFrom(0, 5),
+    changes: fc.constantFrom(0, 0, 5),
+    steps,
+  }),
+  { minFollowerCommits: 20 },
 );

@@ -40,7 +40,14 @@ class Voter {
   restart(): RawNode {
     const options = { electionTicks: ELECTION_TICKS, heartbeatTicks: 1, appliedIndex: EPOCH };
     this.node = new RawNode(
-      { ...options, id: this.id, checkQuorum: true, preVote: true, fewerMessages: true },
+      {
+        ...options,
+        id: this.id,
+        checkQuorum: true,
+        preVote: true,
+        fewerMessages: true,
+        followerCommits: true,
+      },
       { storage: this.storage, random: seededRandom(Number(this.id)), logger: silentLogger },
     );
     this.node.useWitness(EPOCH);
@@ -158,6 +165,24 @@ describe('two voters with a witness', () => {
     pair.settle();
     assert.deepEqual(pair.first.reads, []);
   });
+
+  for (const survivor of ['first', 'second'] as const) {
+    it(`keep what the follower has committed by itself, if the ${survivor} goes on alone`, () => {
+      const pair = new Pair();
+      const { first, second } = pair;
+      pair.loses = ({ type, to }) => type === MessageType.appendResponse && to === 1n;
+      second.node.propose([Buffer.from('announced')]);
+      pair.settle();
+      const { committedIndex, term } = second.node;
+      assert.equal(committedIndex, first.node.committedIndex + 1);
+      pair.cut();
+      first.restart();
+      pair.askers = [pair[survivor]];
+      pair.tick(LONG);
+      assert.ok(pair.commits(pair[survivor]));
+      assert.equal(pair[survivor].storage.term(committedIndex), term);
+    });
+  }
 
   it('do not ask it while both are well, also if the leader changes', () => {
     const pair = new Pair();

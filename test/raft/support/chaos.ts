@@ -22,6 +22,7 @@ export interface ChaosPlan {
   readonly raft: Partial<RaftOptions>;
   /** For each member. */
   readonly fewerMessages: readonly boolean[];
+  readonly followerCommits: readonly boolean[];
   /** How often things go wrong, in per mille of the steps each. */
   readonly crashes: number;
   readonly partitions: number;
@@ -44,8 +45,14 @@ export class Chaos {
   constructor(plan: ChaosPlan) {
     this.#plan = plan;
     const members = plan.members + plan.spares;
-    const { raft, fewerMessages } = plan;
-    this.cluster = new Cluster({ members, voters: plan.members, raft, fewerMessages });
+    const { raft, fewerMessages, followerCommits } = plan;
+    this.cluster = new Cluster({
+      members,
+      voters: plan.members,
+      raft,
+      fewerMessages,
+      followerCommits,
+    });
   }
 
   run(): void {

@@ -28,6 +28,8 @@ export interface ClusterOptions {
   readonly raft?: Partial<RaftOptions>;
   /** Whether members 1, 2, … have the option `fewerMessages`; by default as in `raft`. */
   readonly fewerMessages?: readonly boolean[];
+  /** The same for `followerCommits`. */
+  readonly followerCommits?: readonly boolean[];
   readonly seed?: number;
   /** The terms of the entries after {@link FIRST_INDEX} in the logs of members 1, 2, … */
   readonly logs?: readonly (readonly number[])[];
@@ -94,7 +96,15 @@ export class Cluster {
     };
     this.members = ids.map((id, position) => {
       const fewerMessages = options.fewerMessages?.[position] ?? options.raft?.fewerMessages;
-      const raft = { electionTicks: 10, heartbeatTicks: 1, ...options.raft, id, fewerMessages };
+      const followerCommits = options.followerCommits?.[position] ?? options.raft?.followerCommits;
+      const raft = {
+        electionTicks: 10,
+        heartbeatTicks: 1,
+        ...options.raft,
+        id,
+        fewerMessages,
+        followerCommits,
+      };
       const start = position < voters + learners ? initial : empty;
       return new Member(raft, storageOf(start, options.logs?.[position] ?? [], options.term), {
         random: this.#random,

@@ -131,7 +131,7 @@ export class Member {
 
   #handleReady(raw: RawNode): void {
     const { checker, post } = this.#dependencies;
-    this.#checkLeaderCommit(raw);
+    this.#checkQuorum(raw);
     const ready = raw.ready();
     this.#extendLog(ready.snapshot, ready.entries);
     this.#check(raw, ready.softState?.state === RaftState.leader);
@@ -229,7 +229,7 @@ export class Member {
 
   #check(raw: RawNode, elected: boolean): void {
     const { checker } = this.#dependencies;
-    if (raw.isLeader) checker.leaderSeen(this.id, raw.term);
+    if (raw.isLeader) checker.leaderSeen(this.id, raw.term, raw.status().configuration);
     if (elected) {
       const first = this.#base.index + 1;
       const { id } = this;
@@ -245,17 +245,18 @@ export class Member {
     this.#checkedCommit = committedIndex;
   }
 
-  /** What a leader has committed is durable on a quorum of the configuration it counts with. */
-  #checkLeaderCommit(raw: RawNode): void {
+  /** What this member has committed is durable on a quorum. */
+  #checkQuorum(raw: RawNode): void {
     const index = raw.committedIndex;
     if (index <= this.#checkedQuorum) return;
     this.#checkedQuorum = index;
-    if (!raw.isLeader) return;
     const term = this.termAt(index);
     if (term === undefined) return;
-    const { configuration } = raw.status();
     const { checker, diskOf } = this.#dependencies;
-    checker.leaderCommitted({ index, term, configuration }, diskOf);
+    const { configuration } = raw.status();
+    if (raw.isLeader) checker.leaderCommitted({ index, term, configuration }, diskOf);
+    // By itself, a follower commits only entries of its term.
+    else if (term === raw.term) checker.followerCommitted({ index, term }, diskOf);
   }
 
   #persistMessage({ term, vote, commit, entries, snapshot }: Message): void {
@@ -286,7 +287,7 @@ export class Member {
       assert.equal(entry.index, application.index + 1, 'entries are applied without gaps');
       const change = confChangeOfEntry(entry);
       if (change !== undefined) {
-        this.#checkLeaderCommit(this.node);
+        this.#checkQuorum(this.node);
         application.confState = this.node.applyConfChange(change);
       }
       application.index = entry.index;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import {
   type Configuration,
   type Entry,
+  type EntryId,
   type Message,
   MessageType,
   type NodeId,
@@ -54,6 +55,10 @@ export class SafetyChecker {
   readonly #reads = new Map<string, number>();
   /** How many reads were answered. */
   answeredReads = 0;
+  /** How often a follower was the first to commit an entry. */
+  followerCommits = 0;
+  /** By term, the last configuration of its leader. */
+  readonly #configurations = new Map<number, Configuration>();
 
   /** The highest index that any member ever knew to be committed. */
   get maxCommitted(): number {
@@ -61,7 +66,8 @@ export class SafetyChecker {
   }
 
   /** Election safety: at most one leader per term. */
-  leaderSeen(id: NodeId, term: number): void {
+  leaderSeen(id: NodeId, term: number, configuration: Configuration): void {
+    this.#configurations.set(term, configuration);
     const known = this.#leaders.get(term);
     assert.ok(known === undefined || known === id, `term ${term} has two leaders: ${known}, ${id}`);
     this.#leaders.set(term, id);
@@ -127,6 +133,18 @@ export class SafetyChecker {
         `entry ${commit.index} was committed with [${holding}] of [${voters}]`,
       );
     }
+  }
+
+  /**
+   * What a follower commits before all others is durable on a quorum too. Its own configuration may be old, so
+   * that of its leader counts.
+   */
+  followerCommitted({ index, term }: EntryId, durable: (id: NodeId) => Storage | undefined): void {
+    if (index <= this.#maxCommitted) return;
+    const configuration = this.#configurations.get(term);
+    assert.ok(configuration !== undefined, `term ${term} had no leader`);
+    this.leaderCommitted({ index, term, configuration }, durable);
+    this.followerCommits++;
   }
 
   /** State machine safety: the application sees the committed entries in order. */
