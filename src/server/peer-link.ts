@@ -7,7 +7,6 @@ import type { Cluster, Member } from '../membership/index.js';
 import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
-import { CommitHold } from './replication/commit-hold.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import {
@@ -71,7 +70,6 @@ export class PeerLink {
   readonly #transport: RaftTransport;
   readonly #localId: NodeId;
   readonly #outgoing: OutgoingSnapshots;
-  readonly #commitHold: CommitHold;
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
   #takesPart = false;
@@ -103,7 +101,6 @@ export class PeerLink {
         removedFromCluster: (id) => this.#removals?.removedBy(id),
       },
     });
-    this.#commitHold = new CommitHold({ clock: scope, transport: this.#transport });
     this.#outgoing = new OutgoingSnapshots({
       scope,
       driver,
@@ -139,7 +136,7 @@ export class PeerLink {
       this.sentSnapshots.began(message.to);
       this.#outgoing.send(message);
     }
-    this.#transport.send(this.#commitHold.pass(others ?? messages));
+    this.#transport.send(others ?? messages);
   }
 
   #receive(messages: readonly Message[]): void {
@@ -150,7 +147,6 @@ export class PeerLink {
   deliver(messages: readonly Message[]): void {
     const { driver, incoming } = this.#dependencies;
     if (!this.#takesPart || messages.length === 0) return;
-    this.#commitHold.received(messages);
     driver.receive(messages);
     for (const { type, snapshot } of messages) {
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
@@ -188,7 +184,6 @@ export class PeerLink {
   }
 
   removePeer(id: NodeId): void {
-    this.#commitHold.forget(id);
     this.#transport.removePeer(id);
   }
 
