@@ -90,7 +90,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   readonly listLimitBytes?: number;
   readonly logMemoryBytes?: number;
   readonly maxUnappliedBytes?: number;
-  readonly minWaitingToHold?: number;
+  readonly batchesInFlight?: number;
   readonly smallStoreBytes?: number;
   /** Without a flag. The simulation switches these off in some members, which then talk as an etcd does. */
   readonly fewerMessages?: boolean;

@@ -198,7 +198,7 @@ export class Replica implements DriverOwner, ApplyObserver {
         timeoutMs: requestTimeoutMs(this.#options),
         ...limits,
         prefersLeaseEnds,
-        minWaitingToHold: this.#options.minWaitingToHold,
+        batchesInFlight: this.#options.batchesInFlight,
       },
       { ids, scope: this.#dependencies.scope, driver, backend: state.backend, timeouts, metrics },
     );

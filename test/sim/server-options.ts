@@ -48,7 +48,7 @@ export function serverOptions(
     leaseCheckpoints: dice.chance(50),
     tokens: { kind: 'simple', ttlMs: 300_000 },
     bcryptCost: 4,
-    minWaitingToHold: dice.pick([1, 2, 64]) ?? 1,
+    batchesInFlight: dice.pick([1, 2, 8]) ?? 1,
     toleratedDeadBytes: dice.pick([1, 1, 2 ** 24]) ?? 1,
     listLimitBytes: dice.pick([100, 2000, 2 ** 25]) ?? 100,
     checkpointDueBytes: dice.pick([1000, 5000, 2 ** 26]) ?? 1000,

@@ -27,10 +27,10 @@ export const MAX_UNAPPLIED_ENTRIES = 5000;
 const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024;
-/** With fewer waiting requests, a batch is never held back: it would wait for a round trip, and save little. */
-export const MIN_WAITING_TO_HOLD = 64;
-/** With more waiting bytes, a batch is never held back: large appends must overlap to use the bandwidth. */
-export const MAX_WAITING_BYTES_TO_HOLD = 2 * 1024 * 1024;
+/** A busy leader spreads its waiting requests over about this many batches. */
+export const BATCHES_IN_FLIGHT = 8;
+/** How long a batch may grow for that. After a burst, no further request may come. */
+export const MAX_COLLECTING_MS = 5;
 /** How often to look for requests that have timed out. */
 const TIMEOUT_SWEEP_MS = 250;
 
@@ -48,8 +48,8 @@ export interface ProposalOptions {
   readonly maxWaitingBytes: number;
   /** Accept revocations of leases even when other requests are refused because there are too many. */
   readonly prefersLeaseEnds?: boolean;
-  /** Default {@link MIN_WAITING_TO_HOLD}. */
-  readonly minWaitingToHold?: number | undefined;
+  /** Default {@link BATCHES_IN_FLIGHT}. */
+  readonly batchesInFlight?: number | undefined;
 }
 
 export interface ProposalDependencies {
@@ -96,6 +96,8 @@ export class Proposals {
   /** Requests that were not passed to Raft yet, in order. Some may have timed out. */
   #gathered: PendingRequest[] = [];
   #isFlushScheduled = false;
+  /** Set while a batch grows. */
+  #cancelCollecting: (() => void) | undefined;
   /** When the first request of this turn arrived. */
   #turnStartMs = 0;
   readonly #sweeps: BusyInterval;
@@ -196,8 +198,16 @@ export class Proposals {
    */
   flush(): void {
     this.#isFlushScheduled = false;
+    if (this.#shouldCollect) {
+      const { scope } = this.#dependencies;
+      this.#cancelCollecting ??= scope.setTimeout(() => this.#propose(), MAX_COLLECTING_MS);
+    } else this.#propose();
+  }
+
+  #propose(): void {
+    this.#cancelCollecting?.();
+    this.#cancelCollecting = undefined;
     while (this.#gathered.length > 0 && !this.#dependencies.scope.isClosed) {
-      if (this.#shouldHold) return;
       const gathered = this.#gathered;
       const batch = nextBatch(gathered);
       // Remove the batch first, because Raft may call this method again.
@@ -218,16 +228,13 @@ export class Proposals {
   }
 
   /**
-   * Each batch costs every member a message, an answer and a write to its log. So under load, the next batch
-   * grows until the last one is committed. Applying that one calls {@link flush}. Three members
-   * take 14 % more puts from 64 × 16 streams that way.
+   * Each batch costs every member a message, an answer and a write to its log. With a batch for each turn, 2,000
+   * puts a second at a round trip of 30 ms take a fifth more CPU time, and are no quicker.
    */
-  get #shouldHold(): boolean {
-    return (
-      this.#waiting.size >= (this.#options.minWaitingToHold ?? MIN_WAITING_TO_HOLD) &&
-      this.#waitingBytes <= MAX_WAITING_BYTES_TO_HOLD &&
-      this.#dependencies.driver.isAppendInFlight
-    );
+  get #shouldCollect(): boolean {
+    const { length } = this.#gathered;
+    const share = this.#waiting.size / (this.#options.batchesInFlight ?? BATCHES_IN_FLIGHT);
+    return length > 0 && length < share && this.#dependencies.driver.isAppendInFlight;
   }
 
   /**

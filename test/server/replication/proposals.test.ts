@@ -5,8 +5,8 @@ import { LeaseRevokeRequest, PutRequest } from '../../../src/proto/generated/etc
 import { decodeInternalRequest, NOBODY, RequestKind } from '../../../src/proto/internal-request.js';
 import { ProposalDroppedError } from '../../../src/raft/index.js';
 import {
-  MAX_WAITING_BYTES_TO_HOLD,
-  MIN_WAITING_TO_HOLD,
+  BATCHES_IN_FLIGHT,
+  MAX_COLLECTING_MS,
   type PendingRequest,
   type ProposalOptions,
   Proposals,
@@ -236,45 +236,40 @@ describe('Proposals', () => {
 
 describe('Proposals, while an append is in flight,', () => {
   /** Each of `count` requests arrives in a turn of its own. */
-  function createLoaded(count: number, valueBytes = 1) {
+  function createLoaded(count: number) {
     const append = { isInFlight: true };
     const created = createProposals({
       limits: { maxWaiting: 1000, maxRequestBytes: 1 << 20, maxWaitingBytes: 1 << 30 },
       isAppendInFlight: () => append.isInFlight,
     });
     for (let number = 0; number < count; number++) {
-      created.submit(`${number}`, valueBytes);
+      created.submit(`${number}`, 1);
       created.clock.runImmediates();
     }
     return { ...created, append };
   }
-  const FEW = MIN_WAITING_TO_HOLD - 1;
+  const FEW = BATCHES_IN_FLIGHT;
 
-  it('are not held if they are few', () => {
+  it('go at once if they are few', () => {
     assert.equal(createLoaded(FEW).batches.length, FEW);
   });
 
-  it('are held if they are many, and form one batch after its commit', () => {
-    const { proposals, batches, append } = createLoaded(FEW + 10);
+  it('go without a commit, as soon as they are their share of those that wait', () => {
+    const sizes = createLoaded(26).batches.map(({ length }) => length);
+    assert.deepEqual(sizes.slice(FEW), [2, 2, 2, 2, 3, 3, 4]);
+  });
+
+  it('go with its commit', () => {
+    const { proposals, batches, append } = createLoaded(FEW + 1);
     assert.equal(batches.length, FEW);
     append.isInFlight = false;
     proposals.flush();
-    assert.deepEqual(
-      batches.slice(FEW).map(({ length }) => length),
-      [10],
-    );
+    assert.equal(batches.length, FEW + 1);
   });
 
-  it('are not held if they are large', () => {
-    const { batches } = createLoaded(FEW + 10, MAX_WAITING_BYTES_TO_HOLD / MIN_WAITING_TO_HOLD);
-    assert.equal(batches.length, FEW + 10);
-  });
-
-  it('time out if it is never committed, and are not proposed afterwards', () => {
-    const { clock, proposals, batches, results, append } = createLoaded(FEW + 10);
-    clock.advance(7500);
-    append.isInFlight = false;
-    proposals.flush();
-    assert.deepEqual([results.length, batches.length], [FEW + 10, FEW]);
+  it('do not wait a round trip after a burst', () => {
+    const { clock, batches } = createLoaded(FEW + 1);
+    clock.advance(MAX_COLLECTING_MS);
+    assert.equal(batches.length, FEW + 1);
   });
 });
