@@ -11,6 +11,10 @@ const PAUSE_MS = 4;
 const PAUSE_AFTER_ERROR_MS = 50;
 /** After these the outcome is open; anything else is a fault. */
 const OPEN_OUTCOMES: ReadonlySet<number> = new Set([1, 2, 4, 8, 13, 14]);
+const READ_BACK_PERCENT = 50;
+
+const isOpenOutcome = (error: unknown): boolean =>
+  error instanceof GrpcError && OPEN_OUTCOMES.has(error.code);
 
 /** What the writers need of a member. */
 export type Writable = Pick<ClusterMember, 'name' | 'client' | 'isServing'>;
@@ -93,7 +97,7 @@ export class Ledger {
   }
 
   private async writeOnce(prefix: string, count: number): Promise<void> {
-    const member = this.dice.pick(this.cluster.voters.filter(({ isServing }) => isServing));
+    const member = this.pickMember();
     if (member === undefined) return;
     const isOld = count > 20 && this.dice.chance(40);
     const key = prefix + (isOld ? this.dice.below(count) : count);
@@ -107,11 +111,34 @@ export class Ledger {
       if (value === undefined && before.has(undefined)) return;
       this.acknowledged.push({ key, value, revision });
     } catch (error) {
-      if (!(error instanceof GrpcError && OPEN_OUTCOMES.has(error.code))) throw error;
+      if (!isOpenOutcome(error)) throw error;
       this.expected.set(key, new Set([...before, value]));
       this.openOutcomes++;
       await delay(PAUSE_AFTER_ERROR_MS);
+      return;
     }
+    if (this.dice.chance(READ_BACK_PERCENT)) await this.readBack(key, value);
+  }
+
+  /** Any member must show a write as soon as one has acknowledged it. */
+  private async readBack(key: string, value: string | undefined): Promise<void> {
+    const member = this.pickMember();
+    if (member === undefined) return;
+    try {
+      const options = { timeoutMs: REQUEST_TIMEOUT_MS };
+      const { kvs } = await member.client.call(
+        KV.methods.range,
+        { key: Buffer.from(key) },
+        options,
+      );
+      assert.equal(kvs[0]?.value.toString(), value, `${key} on ${member.name} is stale`);
+    } catch (error) {
+      if (!isOpenOutcome(error)) throw error;
+    }
+  }
+
+  private pickMember(): Writable | undefined {
+    return this.dice.pick(this.cluster.voters.filter(({ isServing }) => isServing));
   }
 }
 
