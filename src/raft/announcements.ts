@@ -32,15 +32,15 @@ export function announceToReader(core: RaftCore, request: Message, index: number
 }
 
 /**
- * No member has committed beyond this index in the leader's term, so no client has seen a later entry. When
- * the sender of `request` asked, it had committed no more than was on its disk.
+ * No member had committed beyond this index in the leader's term when a read began, so no client had seen a later
+ * entry. A follower commits by itself only what is on its disk. `durableOf` is what it has reported about that
+ * since the read began, or 0.
  */
-export function visibleIndex(core: RaftCore, request?: Message): number {
+export function visibleIndex(core: RaftCore, durableOf?: (id: NodeId) => number): number {
   let index = core.log.committed;
   for (const { id, announced } of core.tracker.ordered) {
-    if (announced <= index) continue;
-    const isSender = id === request?.from && request.index > 0;
-    index = Math.max(index, isSender ? Math.min(announced, request.index) : announced);
+    if (announced > index)
+      index = Math.max(index, Math.min(announced, durableOf?.(id) || announced));
   }
   return index;
 }
@@ -64,7 +64,7 @@ function announce(core: RaftCore, to: NodeId, index: number): void {
 
 // The follower.
 
-/** What this member sends along with its own proposals and read requests. */
+/** What this member sends along with its own proposals, read requests and heartbeat responses. */
 export function durableStamp({ options, log }: RaftCore): number {
   return options.followerCommits ? log.unstable.offset - 1 : 0;
 }

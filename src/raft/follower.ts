@@ -191,7 +191,7 @@ function handleHeartbeat(core: RaftCore, { from, commit, context }: Message): vo
   core.log.commitTo(commit);
   // A leader that misses an acknowledgement asks again after this response, with an empty append.
   core.acknowledgedIndex = 0;
-  core.send({ type: MessageType.heartbeatResponse, to: from, context });
+  core.send({ type: MessageType.heartbeatResponse, to: from, context, index: durableStamp(core) });
 }
 
 function handleSnapshot(core: RaftCore, message: Message): void {

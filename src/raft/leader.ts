@@ -2,7 +2,12 @@ import { announceToProposers, noteProposer } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ProposalDroppedError } from './errors.js';
 import { confChangeRefusal } from './membership.js';
-import { handleReadIndex, releaseConfirmedReads, releaseReadsAfterCommit } from './reads.js';
+import {
+  handleReadIndex,
+  lowerProvisionalReads,
+  releaseConfirmedReads,
+  releaseReadsAfterCommit,
+} from './reads.js';
 import {
   broadcastAppend,
   broadcastCommit,
@@ -195,8 +200,9 @@ function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: M
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {
     sendAppend(core, progress);
   }
-  core.readOnly.acknowledge(progress.id, response.context);
+  core.readOnly.acknowledge(progress.id, response.context, response.index);
   releaseConfirmedReads(core);
+  lowerProvisionalReads(core);
 }
 
 function handleSnapshotStatus(core: RaftCore, progress: Progress, failed: boolean): void {

@@ -1,6 +1,7 @@
 import { announceToReader, visibleIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ReadOnlyOption } from './options.js';
+import type { PendingRead } from './read-only.js';
 import { broadcastHeartbeat } from './replication.js';
 import { ProgressState } from './tracker/progress.js';
 import { EMPTY_BYTES, formatNodeId, type Message, MessageType, NO_NODE } from './types.js';
@@ -38,24 +39,40 @@ export function releaseReadsAfterCommit(core: RaftCore): void {
 /** Answers the reads that a quorum has confirmed. */
 export function releaseConfirmedReads(core: RaftCore): void {
   if (core.readOnly.length === 0) return;
-  for (const { request, index } of core.readOnly.takeConfirmed(readVoters(core))) {
-    answer(core, request, index);
+  for (const read of core.readOnly.takeConfirmed(readVoters(core))) answerConfirmed(core, read);
+}
+
+/**
+ * Answers reads again, with the commit index, once the followers have shown that they lack what was announced.
+ * Otherwise reads would wait for a hung disk, or for a large value on a slow link.
+ */
+export function lowerProvisionalReads(core: RaftCore): void {
+  const { readOnly, log } = core;
+  let settledCount = 0;
+  for (const read of readOnly.provisional) {
+    if (read.index > log.committed) {
+      if (visibleIndex(core, (id) => readOnly.durableSince(read, id)) > log.committed) break;
+      answer(core, read.request, log.committed);
+    }
+    settledCount++;
   }
+  if (settledCount > 0) readOnly.provisional.splice(0, settledCount);
 }
 
 function startRead(core: RaftCore, request: Message): void {
-  const index = visibleIndex(core, request);
+  const index = visibleIndex(core, (id) => (id === request.from ? request.index : 0));
+  const read = { request, index, number: core.readOnly.nextNumber() };
   const leased = core.options.readOnlyOption === ReadOnlyOption.leaseBased && !core.leaseBroken;
   // The only voter needs no confirmation, because no other member can be elected.
   if (leased || core.tracker.isOnlyVoter(core.id) || confirmsItself(core, request)) {
-    answer(core, request, index);
+    answerConfirmed(core, read);
     return;
   }
   if (core.readOnly.length >= core.options.maxPendingReads) {
     core.logger.debug('read dropped: too many are waiting for a quorum');
     return;
   }
-  core.readOnly.add({ request, index });
+  core.readOnly.add(read);
   core.readOnly.acknowledgeUpTo(core.id);
   broadcastHeartbeat(core);
   releaseConfirmedReads(core);
@@ -70,6 +87,15 @@ function confirmsItself(core: RaftCore, { from, logTerm }: Message): boolean {
   // Any other follower may need the heartbeat to get the entries for which its read will wait.
   const isReplicating = core.tracker.get(from)?.state === ProgressState.replicate;
   return isReplicating && core.tracker.isQuorumOfTwo(core.id, from);
+}
+
+function answerConfirmed(core: RaftCore, read: PendingRead): void {
+  const { request, index } = read;
+  answer(core, request, index);
+  const { provisional } = core.readOnly;
+  if (index <= core.log.committed || provisional.length >= core.options.maxPendingReads) return;
+  // etcd and kvorum up to 0.3.0 have no use for a second answer.
+  if (request.from === NO_NODE || request.index > 0) provisional.push(read);
 }
 
 function answer(core: RaftCore, request: Message, index: number): void {

@@ -136,7 +136,7 @@ export interface Message {
 
 /**
  * A read that may be served once the application has applied `index`. That may be beyond the commit index, and
- * beyond the log of the next leader.
+ * beyond the log of the next leader. A second one with a lower index may follow.
  */
 export interface ReadState {
   readonly index: number;

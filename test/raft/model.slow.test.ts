@@ -67,6 +67,7 @@ const BUGS: readonly [Bug, keyof typeof BOUNDS, Property][] = [
   ['read before the first commit of the term', 'an election', Property.reads],
   ['read at the commit index', 'an etcd', Property.reads],
   ["ignore the asker's announcement", 'an etcd', Property.reads],
+  ['answer again after one heartbeat response', 'an etcd', Property.reads],
   ['ask with the index synced in this run', 'an etcd', Property.reads],
   ['answer a question from the commit index', 'crashes', Property.questions],
   ['announce without a quorum', 'a learner that is promoted', Property.durability],

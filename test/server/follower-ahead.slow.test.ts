@@ -172,3 +172,23 @@ it('a read does not wait for announced entries that the next leader lacks', asyn
   cluster.network.healAll();
   assert.equal((await cluster.settle(reading)).count, 0);
 });
+
+for (const other of ['hangs too', 'is down']) {
+  it(`reads and leases go on if the proposer's disk hangs, and the other follower ${other}`, async () => {
+    const { cluster, leader, follower, third, at } = await startCluster();
+    follower.disk.hang();
+    if (other === 'is down') third.kill();
+    else third.disk.hang();
+    at(follower)
+      .call(put, { key })
+      .catch(() => {});
+    await cluster.run(50);
+    const { raft, leases, committedIndex } = serverOf(leader);
+    assert.ok(raft.driver.visibleIndex > committedIndex);
+    for (const machine of cluster.machines.filter(({ isAlive }) => isAlive)) {
+      const { count } = await cluster.settle(at(machine).call(range, { key }, { timeoutMs: 200 }));
+      assert.equal(count, 0);
+    }
+    assert.equal(await cluster.settle(leases.requests.renew(7n)), 0);
+  });
+}

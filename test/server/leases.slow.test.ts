@@ -86,6 +86,9 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
         },
         term: 1,
         entries: () => [],
+        get committedIndex() {
+          return state.committedIndex;
+        },
         get visibleIndex() {
           return state.committedIndex;
         },
@@ -106,6 +109,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
           },
       },
       reads: {
+        wait: () => assert.fail('nothing is announced'),
         get confirmedAtMs() {
           if (state.isRead && state.readError === null) state.confirmedAtMs = clock.nowMs();
           return state.confirmedAtMs;

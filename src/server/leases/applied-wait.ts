@@ -1,5 +1,6 @@
 import type { Scope } from '../../base/scope.js';
 import type { Backend } from '../../storage/backend/index.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 
 /** Limit of waiting calls; further ones fail with a timeout at once. */
@@ -7,7 +8,8 @@ const MAX_WAITING = 100_000;
 
 export interface AppliedWaitDependencies {
   readonly scope: Scope;
-  readonly driver: Pick<RaftDriver, 'visibleIndex'>;
+  readonly driver: Pick<RaftDriver, 'visibleIndex' | 'committedIndex'>;
+  readonly reads: Pick<LinearizableReads, 'wait'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
 }
@@ -52,6 +54,10 @@ export class AppliedWait {
       };
       const cancel = this.#dependencies.scope.setTimeout(() => waiter.finish(false), timeoutMs);
       this.#waiting.add(waiter);
+      // What is only announced may never be committed. A read finds out whether a follower has it.
+      const { driver, reads } = this.#dependencies;
+      if (waiter.index > driver.committedIndex)
+        reads.wait((error) => waiter.finish(error === null));
     });
   }
 
@@ -59,10 +65,8 @@ export class AppliedWait {
   applied(): void {
     if (this.#waiting.size === 0) return;
     const appliedIndex = this.#dependencies.backend.consistentIndex;
-    // The next leader may never reach an index that this member has announced.
-    const { isCaughtUp } = this;
     for (const waiter of this.#waiting) {
-      if (waiter.index > appliedIndex && !isCaughtUp) break;
+      if (waiter.index > appliedIndex) break;
       waiter.finish(true);
     }
   }

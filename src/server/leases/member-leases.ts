@@ -29,10 +29,13 @@ export interface MemberLeasesDependencies {
   readonly clock: Clock;
   readonly scope: Scope;
   readonly lessor: Lessor;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader' | 'term' | 'visibleIndex' | 'entries'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'entries'
+  >;
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly cluster: Pick<Cluster, 'member'>;
-  readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm'>;
+  readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm' | 'wait'>;
   readonly queries: Pick<ClusterQueries, 'exchange'>;
   readonly requests: Pick<
     OwnRequests,

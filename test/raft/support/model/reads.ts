@@ -45,6 +45,16 @@ export function readIndex(leader: Member, request: ReadRequest, { bug }: Bounds)
   return index;
 }
 
+/** The index of the second answer, if the followers' heartbeat responses allow one now. */
+export function secondIndex(leader: Member, members: readonly Member[], { bug }: Bounds): number {
+  const followers = members.filter(({ id }) => id !== leader.id);
+  const isLevel = (each: Member): boolean =>
+    Math.min(leader.announced[each.id], durableIndex(each)) <= leader.commit;
+  const isHasty = bug === 'answer again after one heartbeat response';
+  const isDue = isHasty ? followers.some(isLevel) : followers.every(isLevel);
+  return isDue ? leader.commit : Number.POSITIVE_INFINITY;
+}
+
 /** What the leader applies before it answers from its own state, as it does for a lease's TTL. */
 export function questionIndex(leader: Member, bounds: Bounds): number {
   if (bounds.bug === 'answer a question from the commit index') return leader.commit;

@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { cached, type Move, type Place, Places } from './places.js';
 import { brokenProgress, brokenSafety, Property, survivesForcedStart } from './properties.js';
-import { canAnswer, PLAIN_REQUEST, type ReadRequest, readIndex, requestOf } from './reads.js';
+import {
+  canAnswer,
+  PLAIN_REQUEST,
+  type ReadRequest,
+  readIndex,
+  requestOf,
+  secondIndex,
+} from './reads.js';
 import { type Bounds, IDS, type Id, initialMember, type Log, type Member } from './state.js';
 
 /** More would not fit into the heap. */
@@ -154,7 +161,8 @@ class Search {
     return members.some(
       (member) =>
         member.role === 'leader' &&
-        readIndex(member, request, this.#bounds) < mustSee &&
+        (readIndex(member, request, this.#bounds) < mustSee ||
+          secondIndex(member, members, this.#bounds) < mustSee) &&
         canAnswer(member, request, members, this.#bounds),
     );
   }

@@ -41,6 +41,7 @@ export type Bug =
   | 'read before the first commit of the term'
   | 'read at the commit index'
   | "ignore the asker's announcement"
+  | 'answer again after one heartbeat response'
   | 'ask with the index synced in this run'
   | 'answer a question from the commit index'
   | 'announce without a quorum'
