@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import {
-  type ClientRequest,
+  ClientRequest,
   createServer,
   type IncomingMessage,
   request,
@@ -58,8 +58,13 @@ class Link {
       probeIntervalMs: NEVER_MS,
     };
     const link = new Link(await TestMember.start(LOCAL, t, limits, clock), clock);
-    observe<{ request: ClientRequest }>(t, 'http.client.request.created', ({ request }) => {
-      if (request.getHeader('x-server-from') === 'a00') link.requests.push(request);
+    // Each request gets a timeout when it is opened. Node.js 20 has no diagnostics channel for that moment.
+    const { prototype } = ClientRequest;
+    const limit = prototype.setTimeout;
+    t.mock.method(prototype, 'setTimeout', function (this: ClientRequest, idleMs: number) {
+      const isOwn = this.getHeader('x-server-from') === 'a00';
+      if (isOwn && !link.requests.includes(this)) link.requests.push(this);
+      return limit.call(this, idleMs);
     });
     observe<{ socket: Socket }>(t, 'net.server.socket', ({ socket }) => {
       link.#accepted = socket;
