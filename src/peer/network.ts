@@ -10,6 +10,7 @@ export type RaftTransport = Pick<
   PeerTransport,
   | 'handle'
   | 'send'
+  | 'pauseAppends'
   | 'sendSnapshot'
   | 'addPeer'
   | 'updatePeer'

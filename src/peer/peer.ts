@@ -21,7 +21,7 @@ export class Peer {
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
   readonly #writers: Record<StreamKind, StreamWriter>;
-  readonly #readers: readonly StreamReader[];
+  readonly #readers: Record<StreamKind, StreamReader>;
   readonly #pipeline: Pipeline;
   readonly #snapshots: SnapshotSender;
   readonly #prober: Prober;
@@ -40,10 +40,10 @@ export class Peer {
       [StreamKind.message]: new StreamWriter(StreamKind.message, id, status, context),
       [StreamKind.append]: new StreamWriter(StreamKind.append, id, status, context),
     };
-    this.#readers = [
-      new StreamReader(StreamKind.append, id, dependencies),
-      new StreamReader(StreamKind.message, id, dependencies),
-    ];
+    this.#readers = {
+      [StreamKind.append]: new StreamReader(StreamKind.append, id, dependencies),
+      [StreamKind.message]: new StreamReader(StreamKind.message, id, dependencies),
+    };
     this.#pipeline = new Pipeline(id, dependencies);
     this.#snapshots = new SnapshotSender(id, dependencies);
     this.#prober = new Prober(id, dependencies);
@@ -77,7 +77,7 @@ export class Peer {
   }
 
   start(): void {
-    for (const reader of this.#readers) reader.start();
+    for (const reader of Object.values(this.#readers)) reader.start();
     this.#prober.start();
     this.#scope.setInterval(
       () => {
@@ -124,6 +124,10 @@ export class Peer {
   appendAnswered(): void {
     this.#writers.msgapp.appendAnswered();
     this.#writers.message.appendAnswered();
+  }
+
+  pauseAppends(isPaused: boolean): void {
+    this.#readers.msgapp.pause(isPaused);
   }
 
   /** The member has posted a message. */

@@ -18,6 +18,8 @@ import { STREAM_NAMES } from './stream-writer.js';
 
 /** A stream is checked so often within its time limit. The socket's own timer would be restarted by each message. */
 const SILENCE_CHECKS = 5;
+/** A pause ends after so many checks: an etcd closes a stream that it cannot write for the whole time limit. */
+const PAUSE_CHECKS = 3;
 
 export interface StreamReaderDependencies {
   readonly context: PeerContext;
@@ -41,6 +43,7 @@ export class StreamReader {
   #lastDialMs = Number.NEGATIVE_INFINITY;
   #isRemoved = false;
   #wasOpen = false;
+  #response: IncomingMessage | undefined;
 
   constructor(kind: StreamKind, peerId: NodeId, dependencies: StreamReaderDependencies) {
     this.#kind = kind;
@@ -54,6 +57,12 @@ export class StreamReader {
 
   start(): void {
     this.#dial();
+  }
+
+  /** Stops reading the open stream, for {@link PAUSE_CHECKS} at most, or reads on. */
+  pause(isPaused: boolean): void {
+    if (isPaused) this.#response?.pause();
+    else this.#response?.resume();
   }
 
   #dial(): void {
@@ -126,7 +135,9 @@ export class StreamReader {
       silentChecks += Math.max(1, Math.floor((clock.nowMs() - checkedMs) / periodMs));
       checkedMs = clock.nowMs();
       if (silentChecks > SILENCE_CHECKS) request.destroy(new PeerRequestError('i/o timeout'));
+      else if (silentChecks >= PAUSE_CHECKS) response.resume();
     }, periodMs);
+    this.#response = response;
     request.setTimeout(0);
     readResponse(response, (chunk) => {
       if (this.#scope.isClosed || isBroken) return;
@@ -147,6 +158,7 @@ export class StreamReader {
     response.on('error', fail);
     request.prependOnceListener('close', () => {
       stopChecks();
+      this.#response = undefined;
       if (!decoder.isBetweenFrames) fail(new FrameTruncatedError());
     });
   }

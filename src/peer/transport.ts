@@ -140,6 +140,11 @@ export class PeerTransport {
     this.#context.logger.info('updated remote peer', this.#fields(id, urls));
   }
 
+  /** Leaves a member's appends in the socket for a few seconds at most, or reads on. Its other messages still arrive. */
+  pauseAppends(from: NodeId, isPaused: boolean): void {
+    this.#peers.get(from)?.pauseAppends(isPaused);
+  }
+
   /** Closes all connections with a member and aborts its snapshots. */
   removePeer(id: NodeId): void {
     this.#remotes.get(id)?.stop();

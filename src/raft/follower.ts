@@ -8,6 +8,7 @@ import { confStateIncludes } from './tracker/configuration.js';
 import { becomeFollower } from './transitions.js';
 import {
   EMPTY_SNAPSHOT,
+  type Entry,
   formatNodeId,
   type Message,
   MessageType,
@@ -143,6 +144,18 @@ function checkCommitted({ log }: RaftCore, index: number, leaderTerm: number): v
   throw new RaftInvariantError(
     `entry ${index} was committed in term ${term}, but the leader has one of term ${leaderTerm}: did another member lose its data?`,
   );
+}
+
+/** The entries that {@link handleAppend} would add to the log. */
+export function newEntriesOf(core: RaftCore, append: Message): readonly Entry[] {
+  const { index, logTerm, entries, term } = append;
+  const { log } = core;
+  if (entries.length === 0) return entries;
+  if (term < core.term || index < log.committed) return [];
+  if (!log.matchesTerm(index, logTerm) || !isConsistent(append)) return [];
+  const start = entries.findIndex((entry) => !log.matchesTerm(entry.index, entry.term));
+  if (start < 0) return [];
+  return start === 0 ? entries : entries.slice(start);
 }
 
 /** Handles AppendEntries as the receiver (Raft paper, figure 2). */

@@ -14,6 +14,7 @@ import {
   RaftConfigError,
   RaftInvariantError,
 } from './errors.js';
+import { newEntriesOf } from './follower.js';
 import { applyConfChange } from './membership.js';
 import {
   createMessage,
@@ -149,6 +150,11 @@ export class RawNode {
       }
     }
     step(this.#core, message);
+  }
+
+  /** The entries that {@link step} would add to the log for this append. */
+  newEntriesOf(append: Message): readonly Entry[] {
+    return newEntriesOf(this.#core, append);
   }
 
   /**

@@ -127,6 +127,10 @@ export class PeerLink {
     this.#takesPart = true;
   }
 
+  pauseAppends(from: NodeId, isPaused: boolean): void {
+    this.#transport.pauseAppends(from, isPaused);
+  }
+
   /** Sends Raft's messages to other members. */
   send(messages: readonly Message[]): void {
     let others: Message[] | undefined;

@@ -64,6 +64,29 @@ function commits(messages: readonly Message[]): number[] {
 const DEFAULTS = { timeout: 30_000 };
 
 describe('messages', DEFAULTS, () => {
+  test('of a paused stream of appends stay in the socket, and heartbeats pass', async (t) => {
+    const { a, b } = await pair(t, { ioTimeoutMs: 600_000 });
+    b.transport.pauseAppends(A, true);
+    const indexes = Array.from({ length: 40 }, (_, index) => index);
+    for (const index of indexes) {
+      a.transport.send([append(A, B, index, Buffer.alloc(100_000))]);
+      await untilDelivered(a, b);
+    }
+    const appends = () => b.received.filter(({ type }) => type === MessageType.append);
+    assert.equal(appends().length, 0);
+    b.transport.pauseAppends(A, false);
+    await until(() => appends().length === 40);
+    assert.deepEqual(commits(appends()), indexes);
+  });
+
+  test('of a paused stream are read before it times out', async (t) => {
+    const { a, b } = await pair(t);
+    b.transport.pauseAppends(A, true);
+    a.transport.send([append(A, B, 1)]);
+    await until(() => b.received.length === 1);
+    assert.deepEqual(a.unreachable, []);
+  });
+
   test('go over the streams, in order', async (t) => {
     const { a, b, toB } = await pair(t);
     const connectionsBefore = toB.connectionCount;

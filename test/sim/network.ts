@@ -253,6 +253,9 @@ class SimTransport implements RaftTransport {
     return false;
   }
 
+  /** Like posted messages, these have no stream to wait in, so a full member has to drop them. */
+  pauseAppends(): void {}
+
   send(messages: readonly Message[]): void {
     for (const message of messages) {
       const peer = this.#peers.get(message.to);

@@ -1,8 +1,6 @@
 import { checks, invariant } from '../../base/invariant.js';
-import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
   type Entry,
-  entriesSizeBytes,
   type HardState,
   isEmptySnapshot,
   type MemoryStorage,
@@ -13,26 +11,13 @@ import {
 } from '../../raft/index.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { ApplyQueue } from './apply-queue.js';
-import { UnappliedBytes } from './unapplied-bytes.js';
+import type { UnappliedBytes } from './unapplied-bytes.js';
 
-/**
- * Further appends wait while this much is queued in the WAL. A leader may send a follower with a slow disk much
- * more than the WAL's limit (128 MiB).
- */
-const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
-/** Entries that arrive while a snapshot is loaded stay in memory. Beyond this size, they wait. */
-const MAX_BYTES_WHILE_LOADING = memoryLimitBytes(256 * 1024 * 1024, 1 / 8);
-
-/**
- * A member that catches up writes entries faster than it applies them. They stay in memory until then, and a
- * start reads them all. Beyond this size appends wait, and without acknowledgements the leader sends no more.
- */
-const MAX_UNAPPLIED_BYTES = memoryLimitBytes(1024 * 1024 * 1024, 1 / 32);
+/** Further writes wait while this much is queued in the WAL, which fails at 128 MiB. */
+export const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
 
 export interface AppendQueueOptions {
   readonly memberId: NodeId;
-  /** See {@link MAX_UNAPPLIED_BYTES}. */
-  readonly maxUnappliedBytes?: number | undefined;
 }
 
 export interface SnapshotOwner {
@@ -51,6 +36,7 @@ export interface AppendDriver {
   readonly isStopped: boolean;
   /** Delivers what Raft wanted to be sent once a write is durable. */
   respond(responses: readonly Message[]): void;
+  process(): void;
   fail(error: unknown): void;
 }
 
@@ -58,30 +44,26 @@ export interface AppendQueueDependencies {
   readonly driver: AppendDriver;
   readonly storage: MemoryStorage;
   readonly wal: Wal;
-  readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo' | 'isEmpty' | 'index'>;
+  readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo' | 'index'>;
+  readonly unapplied: UnappliedBytes;
 }
 
 /** What waits until the state of a snapshot is loaded. */
 interface Loading {
   /** Responses to Raft itself, in order. */
   readonly ownResponses: Message[];
-  /** Size of the entries that were added to the log meanwhile. */
-  entriesBytes: number;
 }
 
 /** Makes Raft's entries, votes and snapshots durable, in order, and only then delivers the responses. */
 export class AppendQueue {
   readonly #memberId: NodeId;
-  readonly #maxUnappliedBytes: number;
   readonly #driver: AppendDriver;
   readonly #storage: MemoryStorage;
   readonly #wal: Wal;
   readonly #applies: AppendQueueDependencies['applies'];
   /** Storage-append messages that wait for a snapshot or for the disk. */
   readonly #messages: Message[] = [];
-  readonly #unapplied = new UnappliedBytes();
-  /** Appends wait for {@link resume}. */
-  #waitsForApplies = false;
+  readonly #unapplied: UnappliedBytes;
   #durableIndex: number;
   /** Appends that the WAL has not confirmed yet. */
   #writingCount = 0;
@@ -95,10 +77,10 @@ export class AppendQueue {
 
   constructor(
     options: AppendQueueOptions,
-    { driver, storage, wal, applies }: AppendQueueDependencies,
+    { driver, storage, wal, applies, unapplied }: AppendQueueDependencies,
   ) {
     this.#memberId = options.memberId;
-    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
+    this.#unapplied = unapplied;
     this.#driver = driver;
     this.#storage = storage;
     this.#wal = wal;
@@ -119,11 +101,9 @@ export class AppendQueue {
     this.#pump();
   }
 
-  /** Continues if enough entries were applied. Call it when Raft has handed out all that can be applied. */
-  resume(): void {
-    if (!this.#waitsForApplies) return;
-    this.#waitsForApplies = false;
-    this.#pump();
+  /** Whether a further write would have to wait. */
+  get isBlocked(): boolean {
+    return this.#messages.length > 0 || this.#isWalBusy;
   }
 
   /** Whether Raft has accepted the snapshot at this index, and it is not installed yet. */
@@ -148,24 +128,14 @@ export class AppendQueue {
     }
   }
 
-  /**
-   * Appends wait while the WAL's queue is full, while too much is not applied, and until a snapshot before them
-   * is in the WAL.
-   */
-  #mustWait(message: Message): boolean {
+  /** Its queue is full, or a snapshot has to be written first. */
+  get #isWalBusy(): boolean {
     if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
-    if (this.#installing === undefined) {
-      this.#waitsForApplies ||= this.#isTooFarAhead();
-      return this.#waitsForApplies;
-    }
-    const entriesBytes = this.#loading?.entriesBytes ?? Number.POSITIVE_INFINITY;
-    return entriesBytes > MAX_BYTES_WHILE_LOADING || snapshotOf(message) !== undefined;
+    return this.#installing !== undefined && this.#loading === undefined;
   }
 
-  /** With nothing to apply, Raft may need the next write before it hands out more, so that must not wait. */
-  #isTooFarAhead(): boolean {
-    const { index, isEmpty } = this.#applies;
-    return this.#unapplied.after(index) > this.#maxUnappliedBytes && !isEmpty;
+  #mustWait(message: Message): boolean {
+    return this.#isWalBusy || (this.#installing !== undefined && snapshotOf(message) !== undefined);
   }
 
   #write(message: Message): void {
@@ -177,7 +147,6 @@ export class AppendQueue {
     // it gets the responses below.
     this.#storage.append(entries);
     this.#unapplied.add(entries);
-    if (this.#loading !== undefined) this.#loading.entriesBytes += entriesSizeBytes(entries);
     this.#writingCount++;
     this.#wal.append(hardState, entries, (error) => {
       if (error !== null) {
@@ -215,6 +184,7 @@ export class AppendQueue {
       .then(() => {
         this.#installing = undefined;
         this.#pump();
+        this.#driver.process();
       });
   }
 
@@ -230,7 +200,7 @@ export class AppendQueue {
   async #install(message: Message, snapshot: Snapshot): Promise<void> {
     await this.#applies.whenEmpty();
     if (this.#driver.isStopped) return;
-    const loading: Loading = { ownResponses: [], entriesBytes: 0 };
+    const loading: Loading = { ownResponses: [] };
     await this.#driver.outlets.owner.install(snapshot, async () => {
       await this.#persistSnapshot(message, snapshot);
       this.#loading = loading;
@@ -247,6 +217,7 @@ export class AppendQueue {
     this.#durableIndex = message.entries.at(-1)?.index ?? index;
     this.#storage.applySnapshot(snapshot);
     this.#storage.append(message.entries);
+    this.#unapplied.clear();
     this.#unapplied.add(message.entries);
     const hardState = hardStateOf(message);
     if (hardState !== undefined) this.#storage.setHardState(hardState);

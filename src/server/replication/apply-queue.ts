@@ -72,10 +72,6 @@ export class ApplyQueue {
     return this.#index;
   }
 
-  get isEmpty(): boolean {
-    return this.#messages.length === 0;
-  }
-
   add(message: Message): void {
     const { committedIndex } = this.#node;
     const { durableIndex } = this.#driver;

@@ -10,6 +10,7 @@ import {
   LocalMessageError,
   type MemoryStorage,
   type Message,
+  MessageType,
   type NodeId,
   PeerNotFoundError,
   ProgressState,
@@ -22,15 +23,17 @@ import {
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
 import {
-  type AppendDriver,
-  AppendQueue,
-  type AppendQueueOptions,
-  type SnapshotOwner,
-} from './append-queue.js';
+  AppendGate,
+  type AppendGateOptions,
+  type AppendRoom,
+  type AppendStreams,
+} from './append-gate.js';
+import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { HeldProposals } from './held-proposals.js';
+import { UnappliedBytes } from './unapplied-bytes.js';
 
-export interface RaftDriverOptions extends Pick<AppendQueueOptions, 'maxUnappliedBytes'> {
+export interface RaftDriverOptions extends AppendGateOptions {
   readonly tickMs: number;
 }
 
@@ -48,7 +51,7 @@ export interface DriverOwner extends ApplyOwner, SnapshotOwner {
 export interface DriverOutlets {
   readonly applier: EntryApplier;
   /** Sends messages to other members. */
-  readonly peers: { send(messages: readonly Message[]): void };
+  readonly peers: AppendStreams & { send(messages: readonly Message[]): void };
   readonly reads: { readStates(states: readonly ReadState[]): void };
   readonly owner: DriverOwner;
 }
@@ -59,6 +62,8 @@ export interface RaftDriverDependencies {
   readonly wal: Wal;
   /** While the backend is full, no entries are applied. */
   readonly backend: Pick<Backend, 'isFull' | 'whenNotFull'>;
+  /** Asked last before Raft takes entries from a leader. */
+  readonly room?: AppendRoom | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -76,6 +81,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #held: HeldProposals;
+  readonly #gate: AppendGate;
   readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
   readonly #bans = new Set<CampaignBan>();
@@ -88,7 +94,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #isStopped = false;
 
   constructor(options: RaftDriverOptions, dependencies: RaftDriverDependencies) {
-    const { node, storage, wal, backend, clock, logger } = dependencies;
+    const { node, storage, wal, backend, room, clock, logger } = dependencies;
     this.#options = options;
     this.#node = node;
     this.#storage = storage;
@@ -96,15 +102,9 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.#logger = logger.child('server/raft');
     this.#held = new HeldProposals(clock);
     this.#applies = new ApplyQueue({ driver: this, node, backend, clock });
-    this.#appends = new AppendQueue(
-      { memberId: node.id, maxUnappliedBytes: options.maxUnappliedBytes },
-      {
-        driver: this,
-        storage,
-        wal,
-        applies: this.#applies,
-      },
-    );
+    const shared = { driver: this, applies: this.#applies, unapplied: new UnappliedBytes() };
+    this.#appends = new AppendQueue({ memberId: node.id }, { ...shared, storage, wal });
+    this.#gate = new AppendGate(options, { ...shared, node, appends: this.#appends, room });
   }
 
   /**
@@ -232,7 +232,8 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   #receiveOne(message: Message): void {
     try {
-      this.#node.step(message);
+      if (message.type === MessageType.append) this.#gate.receive(message);
+      else this.#node.step(message);
     } catch (error) {
       if (error instanceof ProposalDroppedError) {
         this.#held.add(message, error);
@@ -378,8 +379,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     if (this.#isProcessing || this.#isStopped) return;
     this.#isProcessing = true;
     try {
-      while (!this.#isStopped && this.#node.hasReady()) this.#handleReady();
-      this.#appends.resume();
+      while (!this.#isStopped) {
+        if (this.#node.hasReady()) this.#handleReady();
+        else if (!this.#gate.admitNext()) break;
+      }
     } catch (error) {
       this.fail(error);
     } finally {

@@ -1,6 +1,9 @@
 import { type Entry, payloadsSizeBytes } from '../../raft/index.js';
 import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
 
+export const memoryBytesOf = (entries: readonly Entry[]): number =>
+  payloadsSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES;
+
 /** The memory of the entries that are in the log and not applied yet, counted by whole appends. */
 export class UnappliedBytes {
   readonly #appends: { readonly lastIndex: number; readonly sizeBytes: number }[] = [];
@@ -13,9 +16,14 @@ export class UnappliedBytes {
     while ((this.#appends.at(-1)?.lastIndex ?? 0) >= first.index) {
       this.#sizeBytes -= this.#appends.pop()?.sizeBytes ?? 0;
     }
-    const sizeBytes = payloadsSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES;
+    const sizeBytes = memoryBytesOf(entries);
     this.#appends.push({ lastIndex: first.index + entries.length - 1, sizeBytes });
     this.#sizeBytes += sizeBytes;
+  }
+
+  /** A snapshot has replaced the log, also the entries beyond its index. */
+  clear(): void {
+    this.after(Number.MAX_SAFE_INTEGER);
   }
 
   /** Forgets the appends up to an applied entry, and returns the size of the rest. */

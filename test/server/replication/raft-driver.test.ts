@@ -8,6 +8,7 @@ import {
   ConfChangeType,
   createMessage,
   EMPTY_CONF_STATE,
+  type Entry,
   EntryType,
   MemoryStorage,
   type Message,
@@ -56,9 +57,18 @@ async function createDriver(
     { storage, random: systemRandom, logger: silentLogger },
   );
   const backend = new Room();
+  const room = {
+    isFree: true,
+    taken: [] as number[],
+    takes(entries: readonly Entry[]): boolean {
+      if (room.isFree) room.taken.push(...entries.map(({ index }) => index));
+      return room.isFree;
+    },
+  };
+  const paused = new Set<bigint>();
   const driver = new RaftDriver(
     { tickMs: 10, maxUnappliedBytes: 10_000 },
-    { node, storage, wal, backend, ...tools },
+    { node, storage, wal, backend, room, ...tools },
   );
   const applied: string[] = [];
   const sent: Message[] = [];
@@ -71,7 +81,10 @@ async function createDriver(
       },
       stop() {},
     },
-    peers: { send: (messages) => sent.push(...messages) },
+    peers: {
+      send: (messages) => sent.push(...messages),
+      pauseAppends: (from, isPaused) => (isPaused ? paused.add(from) : paused.delete(from)),
+    },
     reads: { readStates() {} },
     owner: { applied() {}, install, roleChanged() {}, failed },
   });
@@ -79,7 +92,7 @@ async function createDriver(
     await driver.stop();
     await wal.close();
   });
-  return { node, driver, wal, backend, applied, sent };
+  return { node, driver, wal, backend, room, paused, applied, sent };
 }
 
 /** A member alone, which leads. */
@@ -209,9 +222,9 @@ async function startSlowFollower(cleanup: Cleanup) {
   created.backend.isFull = true;
   const receive = (fields: Parameters<typeof createMessage>[0]): void =>
     created.driver.receive([createMessage({ from: 2n, to: 1n, term: 1, ...fields })]);
-  const append = async (index: number, commit = index): Promise<void> => {
+  const append = async (index: number, commit = index, term = 1): Promise<void> => {
     const entries = [entryAt(index, 'x'.repeat(4000))];
-    receive({ type: MessageType.append, index: index - 1, logTerm: 1, entries, commit });
+    receive({ type: MessageType.append, index: index - 1, logTerm: 1, entries, commit, term });
     await new Promise((written) => created.wal.sync(written));
   };
   const acknowledged = (): number => Math.max(...created.sent.map(({ index }) => index));
@@ -219,26 +232,97 @@ async function startSlowFollower(cleanup: Cleanup) {
 }
 
 test('a follower takes no more entries while too many wait to be applied', async (context) => {
-  const { append, acknowledged, storage, backend, applied } = await startSlowFollower(context);
+  const { append, acknowledged, node, backend, applied, paused, sent } =
+    await startSlowFollower(context);
   for (let index = 2; index <= 20; index++) await append(index);
-  assert.deepEqual([applied.length, storage.lastIndex(), acknowledged()], [1, 5, 5]);
+  assert.deepEqual([applied.length, node.lastIndex, acknowledged(), ...paused], [1, 5, 5, 2n]);
   backend.make();
+  await until(() => applied.length === 7);
+  assert.deepEqual([acknowledged(), paused.size], [8, 0]);
+  // It asks for the dropped ones only now.
+  await append(21);
+  assert.deepEqual(
+    sent.filter(({ reject }) => reject).map(({ rejectHint }) => rejectHint),
+    [8],
+  );
+  for (let index = 9; index <= 20; index++) await append(index);
   await until(() => applied.length === 19);
-  assert.equal(acknowledged(), 20);
 });
 
-test('entries that cannot be applied yet do not keep others from being written', async (context) => {
+test('entries of an earlier term, which cannot be committed yet, do not keep others out', async (context) => {
   const { append, acknowledged } = await startSlowFollower(context);
-  for (let index = 2; index <= 20; index++) await append(index, 1);
+  for (let index = 2; index <= 20; index++) await append(index, 1, 2);
   assert.equal(acknowledged(), 20);
 });
 
-test('a vote and a snapshot get past the entries that wait', async (context) => {
-  const { append, receive, backend, driver, sent } = await startSlowFollower(context);
+test('a follower that is full of uncommitted entries repeats its answer, and learns of their commit', async (context) => {
+  const { append, acknowledged, backend, applied, sent } = await startSlowFollower(context);
+  backend.make();
+  for (let index = 2; index <= 20; index++) await append(index, 1);
+  sent.length = 0;
+  await append(21, 1);
+  assert.equal(acknowledged(), 4);
+  await append(22, 4);
+  await until(() => acknowledged() === 7);
+  assert.equal(applied.length, 3);
+});
+
+test('entries larger than the limit are taken one by one', async (context) => {
+  const { driver, node, backend, applied } = await startSlowFollower(context);
+  backend.make();
+  const fields = { type: MessageType.append, from: 2n, to: 1n, term: 1, logTerm: 1, commit: 3 };
+  driver.receive(
+    [1, 2].map((index) =>
+      createMessage({ ...fields, index, entries: [entryAt(index + 1, 'x'.repeat(50_000))] }),
+    ),
+  );
+  assert.equal(node.lastIndex, 2);
+  await until(() => applied.length === 2);
+});
+
+test('a heartbeat, a vote and a snapshot get past the entries that wait', async (context) => {
+  const { append, receive, backend, driver, sent, paused } = await startSlowFollower(context);
   for (let index = 2; index <= 20; index++) await append(index);
+  receive({ type: MessageType.heartbeat });
+  assert.equal(sent.at(-1)?.type, MessageType.heartbeatResponse);
   receive({ type: MessageType.vote, from: 3n, term: 2, index: 30, logTerm: 1 });
+  await until(() => sent.some(({ type, reject }) => type === MessageType.voteResponse && !reject));
+  assert.equal(paused.size, 0);
   receive({ type: MessageType.snapshot, from: 3n, term: 2, snapshot: snapshotAt(30) });
   backend.make();
   await until(() => driver.reportedIndex === 30);
-  assert.ok(sent.some(({ type, reject }) => type === MessageType.voteResponse && !reject));
+});
+
+test('entries that wait do not bring back a lost leader', async (context) => {
+  const { append, backend, driver, applied } = await startSlowFollower(context);
+  for (let index = 2; index <= 8; index++) await append(index);
+  driver.forgetLeader();
+  backend.make();
+  await until(() => applied.length >= 4);
+  assert.equal(driver.leader, 0n);
+});
+
+test('the same limit holds while a snapshot is loaded', async (context) => {
+  const { receive, isSent, node, applied, load } = await startLoading(context);
+  await until(() => isSent(MessageType.appendResponse, 10));
+  for (let index = 10; index < 16; index++) {
+    const entries = [entryAt(index + 1, 'x'.repeat(4000))];
+    receive({ type: MessageType.append, index, logTerm: 1, entries, commit: 16 });
+  }
+  const { lastIndex } = node;
+  load();
+  assert.equal(lastIndex, 13);
+  await until(() => applied.length === 6);
+});
+
+test('a follower without disk space falls behind, and continues at a tick', async (context) => {
+  const { append, driver, room } = await startSlowFollower(context);
+  for (const index of [2, 2, 9]) await append(index, 1);
+  room.isFree = false;
+  for (const index of [3, 3, 4]) await append(index);
+  assert.deepEqual([driver.lastIndex, driver.committedIndex], [2, 2]);
+  room.isFree = true;
+  driver.advanceTicks(1);
+  await until(() => driver.durableIndex === 4);
+  assert.deepEqual(room.taken, [2, 3, 4]);
 });

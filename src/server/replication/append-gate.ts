@@ -1,0 +1,137 @@
+import { memoryLimitBytes } from '../../base/process-limits.js';
+import {
+  createMessage,
+  type Entry,
+  type Message,
+  type NodeId,
+  type RawNode,
+} from '../../raft/index.js';
+import type { AppendQueue } from './append-queue.js';
+import { memoryBytesOf, type UnappliedBytes } from './unapplied-bytes.js';
+
+/**
+ * A member that catches up or loads a snapshot gets entries faster than it applies them. They stay in memory until then,
+ * and a start reads them all.
+ */
+export const MAX_UNAPPLIED_BYTES = memoryLimitBytes(1024 * 1024 * 1024, 1 / 32);
+/** Twice what Node reads from a socket before a pause can take effect. */
+export const MAX_WAITING_APPEND_BYTES = 4 * 1024 * 1024;
+
+export interface AppendGateOptions {
+  /** See {@link MAX_UNAPPLIED_BYTES}. */
+  readonly maxUnappliedBytes?: number | undefined;
+}
+
+/** The disk space of a follower. */
+export interface AppendRoom {
+  /** After true, the entries are written. After false, it is asked again at each tick, and more often under load. */
+  takes(entries: readonly Entry[]): boolean;
+}
+
+export interface AppendStreams {
+  /** Leaves a member's appends in the socket for a few seconds at most, or reads on. */
+  pauseAppends(from: NodeId, isPaused: boolean): void;
+}
+
+export interface AppendGateDependencies {
+  readonly driver: { readonly outlets: { readonly peers: AppendStreams } };
+  readonly node: Pick<RawNode, 'step' | 'newEntriesOf' | 'term' | 'leader' | 'committedIndex'>;
+  readonly appends: Pick<AppendQueue, 'isBlocked'>;
+  readonly applies: { readonly index: number };
+  readonly unapplied: UnappliedBytes;
+  readonly room: AppendRoom | undefined;
+}
+
+/**
+ * Gives Raft a leader's entries only while this member has room for them. To Raft, the others are late or lost.
+ *
+ * 1. The first append without room waits here with a few that follow it, and the leader's stream is paused.
+ * 2. What arrives beyond those is dropped. Each append is answered as an empty one at the place where the waiting
+ *    ones begin. A rejection would make the leader send everything again at once.
+ * 3. When there is room, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
+ *    the next one, which follows a heartbeat at the latest.
+ */
+export class AppendGate {
+  readonly #maxUnappliedBytes: number;
+  readonly #dependencies: AppendGateDependencies;
+  /** Consecutive appends of one term. */
+  #waiting: Message[] = [];
+  #waitingBytes = 0;
+  /** The highest commit index that their sender has reported. */
+  #commit = 0;
+
+  constructor(options: AppendGateOptions, dependencies: AppendGateDependencies) {
+    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
+    this.#dependencies = dependencies;
+  }
+
+  /** Throws like {@link RawNode.step}. */
+  receive(append: Message): void {
+    const { node, driver } = this.#dependencies;
+    let first = this.#waiting[0];
+    if (first?.term !== append.term) {
+      if (this.#admits(append)) {
+        node.step(append);
+        return;
+      }
+      if (first !== undefined) this.#open(first);
+      first = append;
+      driver.outlets.peers.pauseAppends(append.from, true);
+    }
+    this.#keep(append);
+    this.#commit = Math.max(this.#commit, append.commit);
+    node.step(createMessage({ ...first, entries: [], commit: this.#commit }));
+  }
+
+  /** Gives Raft the next waiting append if there is room now, and returns whether it has. */
+  admitNext(): boolean {
+    const first = this.#waiting[0];
+    if (first === undefined) return false;
+    const { node } = this.#dependencies;
+    // A late append would make Raft trust a lost leader for another election timeout.
+    if (first.term !== node.term || first.from !== node.leader) {
+      this.#open(first);
+      return false;
+    }
+    if (!this.#admits(first)) return false;
+    node.step(createMessage({ ...first, commit: this.#commit }));
+    this.#waiting.shift();
+    this.#waitingBytes -= memoryBytesOf(first.entries);
+    if (this.#waiting.length === 0) this.#open(first);
+    return true;
+  }
+
+  /** After true, Raft must get the append. */
+  #admits(append: Message): boolean {
+    const { node, appends, unapplied, room } = this.#dependencies;
+    const entries = node.newEntriesOf(append);
+    if (entries.length === 0) return true;
+    if (appends.isBlocked || !this.#hasMemoryFor(append)) return false;
+    if (room?.takes(entries) === false) return false;
+    unapplied.add(entries);
+    return true;
+  }
+
+  #hasMemoryFor({ logTerm, term }: Message): boolean {
+    const { node, applies, unapplied } = this.#dependencies;
+    if (unapplied.after(applies.index) <= this.#maxUnappliedBytes) return true;
+    // Entries of earlier terms are committed only with one of the leader's term (Raft paper §5.4.2). If nothing else is
+    // left to apply, waiting would free no memory.
+    return logTerm < term && applies.index >= node.committedIndex;
+  }
+
+  #keep(append: Message): void {
+    const end = this.#waiting.at(-1)?.entries.at(-1)?.index ?? append.index;
+    if (append.index !== end || append.entries.length === 0) return;
+    if (this.#waitingBytes > Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes)) return;
+    this.#waiting.push(append);
+    this.#waitingBytes += memoryBytesOf(append.entries);
+  }
+
+  #open({ from }: Message): void {
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#commit = 0;
+    this.#dependencies.driver.outlets.peers.pauseAppends(from, false);
+  }
+}
