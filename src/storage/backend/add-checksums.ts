@@ -3,9 +3,9 @@ import { LOCAL_PREFIX } from './buckets.js';
 import { BARE_FROM_KEY, type CheckedDatabase } from './checked-database.js';
 import { MAX_TABLE_BYTES, TABLE_ROOM_BYTES } from './database.js';
 import { regionsOf } from './defragment.js';
+import type { BufferedRecord } from './packed-records.js';
 import { RecordChecksums } from './record-checksum.js';
 import { prefixedRange, type ScanRange } from './scan.js';
-import type { WriteQueue } from './write-queue.js';
 
 /** A region is on disk three times: its old records, its new ones, and their merge. */
 const ROOM_BYTES = 8 * MAX_TABLE_BYTES + TABLE_ROOM_BYTES;
@@ -13,7 +13,13 @@ const ROOM_BYTES = 8 * MAX_TABLE_BYTES + TABLE_ROOM_BYTES;
 /** The parts of a backend. `assertCurrent` throws when they are closed or replaced. */
 export interface OpenStore {
   readonly database: CheckedDatabase;
-  readonly queue: WriteQueue;
+  readonly queue: {
+    readonly isBusy: boolean;
+    whenNotFull(): Promise<void>;
+    find(prefix: number, key: Buffer): BufferedRecord | undefined;
+    add(prefix: number, key: Buffer, value: Buffer): void;
+    closeGroup(): void;
+  };
   scan(range: ScanRange): AsyncIterable<readonly [Buffer, Buffer][]>;
   assertCurrent(): void;
 }

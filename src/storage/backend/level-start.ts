@@ -4,7 +4,6 @@ import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Disk } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
 import { freeBytesIn } from '../free-bytes.js';
-import { cutTables, mergeGroups, needsCuts, needsMerges } from './cut-tables.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -22,20 +21,16 @@ import {
   listLogs,
   type Manifest,
   ManifestReader,
-  newestState,
   repairLogs,
   repairManifest,
-  replaceManifest,
-  splitKeys,
   tableName,
 } from './leveldb/index.js';
+import { OLD_LAYOUTS } from './old-layouts.js';
+
+const { splitKeys, longManifest, wideTables, overlappingTables } = OLD_LAYOUTS;
 
 /** With this much, nothing that a start writes can fill the disk. */
 const AMPLE_FREE_BYTES = 256 << 20;
-/** LevelDB holds every table of its manifest in memory while it opens, also those that are gone. */
-const LONG_MANIFEST_BYTES = 2 << 20;
-/** More than the manifest needs for a table of revisions. */
-const MANIFEST_BYTES_PER_TABLE = 128;
 /** What the manual asks for. It is too little if format 2 was killed with many tables in level 0. */
 const USUAL_ROOM_MIB = 64;
 /** The directory in which new files are prepared. */
@@ -58,21 +53,22 @@ export async function openLevelDatabase(
   await disk.removeTree(join(options.path, SCRATCH));
   await removeUnlisted(manifest);
   // Look before LevelDB can merge anything.
-  const split = await splitKeys(manifest);
+  const split = await splitKeys.find(manifest);
   const isTidy = await tidy(manifest, options, dependencies);
   let store = await openWithLogs(manifest, options, dependencies, split);
   // Its logs have become tables, which may need cuts as well.
   const isUntidy = async (): Promise<boolean> =>
-    needsCuts((await manifest.read()) as Manifest) || (await needsMerges(manifest));
+    wideTables.isIn((await manifest.read()) as Manifest) ||
+    (await overlappingTables.isIn(manifest));
   const looks = isTidy && options.keepsTablesApart === true;
   if (looks && (await isUntidy().catch((error: unknown) => closeAndThrow(store, error)))) {
     await store.close();
     await tidy(manifest, options, dependencies);
-    if (await needsMerges(manifest)) {
+    if (await overlappingTables.isIn(manifest)) {
       logger.info('rewriting the overlapping tables of the store, because its disk is small', {
         path: options.path,
       });
-      await whileLocked(manifest, (scratch) => mergeGroups(manifest, scratch));
+      await whileLocked(manifest, (scratch) => overlappingTables.repair(manifest, scratch));
     }
     store = await openLevel(options, { mustExist: true });
   }
@@ -110,7 +106,10 @@ async function openWithLogs(
       logger.warn("backend: the last records were written again from LevelDB's logs");
       await moveToTables(store, manifest);
     }
-    if (split.length > 0) await writeAgain(store, manifest, split);
+    if (split.length > 0) {
+      await splitKeys.repair(store, manifest, split);
+      await moveToTables(store, manifest);
+    }
   } catch (error) {
     await closeAndThrow(store, error);
   }
@@ -130,19 +129,18 @@ async function tidy(
 ): Promise<boolean> {
   const files = await manifest.read();
   if (files === undefined) return true;
-  const neededBytes = files.levels.flat().length * MANIFEST_BYTES_PER_TABLE;
-  const isLong = manifest.position.validBytes > neededBytes + LONG_MANIFEST_BYTES;
-  const isWide = options.keepsTablesApart === true && needsCuts(files);
+  const isLong = longManifest.isIn(manifest, files);
+  const isWide = options.keepsTablesApart === true && wideTables.isIn(files);
   if (!isLong && !isWide) return true;
   return await whileLocked(manifest, async (scratch) => {
     const fields = { path: manifest.path };
-    if (isLong) await replaceManifest(manifest, (await manifest.read()) as Manifest);
+    if (isLong) await longManifest.repair(manifest, (await manifest.read()) as Manifest);
     if (!isWide) return true;
     logger.info(
       'cutting wide tables of the store, so that freeing space needs little room',
       fields,
     );
-    const neededBytes = await cutTables(manifest, scratch);
+    const neededBytes = await wideTables.repair(manifest, scratch);
     if (neededBytes === 0) return true;
     const needed = `${Math.max(USUAL_ROOM_MIB, Math.ceil(neededBytes / 2 ** 20))} MiB`;
     logger.warn(
@@ -191,25 +189,6 @@ async function removeUnlisted(manifest: ManifestReader): Promise<void> {
   for (const name of names) {
     if (name.endsWith('.ldb') && !listed.has(name)) await disk.remove(join(path, name));
   }
-}
-
-/** Writes the newest versions of keys again, unless its logs had later ones. Older versions then stay invisible. */
-async function writeAgain(
-  store: LevelStore,
-  manifest: ManifestReader,
-  states: readonly KeyState[],
-): Promise<void> {
-  const batch = store.batch();
-  for (const { key, sequence, value } of states) {
-    // After opening, everything is in tables.
-    const newest = await newestState(manifest, key);
-    // If there is none, a log deleted the key, and a merge has already removed the deletion.
-    if (newest === undefined || newest.sequence > sequence) continue;
-    if (value === undefined) batch.del(key);
-    else batch.put(key, value);
-  }
-  await batch.write();
-  await moveToTables(store, manifest);
 }
 
 /** Every manual compaction in LevelDB starts by writing the memtable. This one has nothing else to do. */

@@ -10,11 +10,11 @@ import {
   CONSISTENT_INDEX_KEY,
   LIVE_KEY,
   LOCAL_PREFIX,
-  OLD_LOCAL_PREFIX,
   TERM_KEY,
 } from './buckets.js';
 import type { KeyValueStore } from './key-value-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
+import { OLD_LAYOUTS } from './old-layouts.js';
 import type { BufferedRecord } from './packed-records.js';
 import { PrefixedKeys } from './scan.js';
 import type { RecordRun, Slice, StorePosition } from './write-buffer.js';
@@ -104,7 +104,7 @@ export class WriteQueue {
 
   #load(database: Writable): StorePosition {
     const read = (prefix: number, key: Buffer) => database.getSync(this.#prefixed.of(prefix, key));
-    const old = read(OLD_LOCAL_PREFIX, LIVE_KEY);
+    const old = OLD_LAYOUTS.oldStatistics.find(database);
     this.#hasOldLive = old !== undefined;
     const live = read(LOCAL_PREFIX, LIVE_KEY) ?? old;
     return {
@@ -393,7 +393,7 @@ export class WriteQueue {
     if (liveBytes !== this.#flushed.liveBytes || liveRecords !== this.#flushed.liveRecords) {
       const live = Buffer.concat([encodeNumber(liveRecords), encodeNumber(liveBytes)]);
       batch.put(this.#prefixed.of(LOCAL_PREFIX, LIVE_KEY), live);
-      if (this.#hasOldLive) batch.del(this.#prefixed.of(OLD_LOCAL_PREFIX, LIVE_KEY));
+      if (this.#hasOldLive) OLD_LAYOUTS.oldStatistics.repair(batch);
       this.#hasOldLive = false;
     }
     const { clock, onBatchWritten } = this.#dependencies;

@@ -21,7 +21,7 @@ export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
 export { manifestFiles, replaceManifest, unusedNumber } from './manifest-writer.js';
-export { type KeyState, newestState, splitKeys } from './split-keys.js';
+export { type KeyState, splitKeys, writeAgain } from './split-keys.js';
 export type { BlockEntries } from './table-block.js';
 export { type BuiltTable, TableBuilder } from './table-builder.js';
 export {

@@ -3,6 +3,7 @@
  * is a snapshot, which earlier versions of this store had. It may later move only the first table, with the newest
  * version, so that an older one is visible again.
  */
+import type { KeyValueStore } from '../key-value-store.js';
 import { isDeletion, sequenceOf, userKeyOf } from './internal-key.js';
 import type { TableFile, TableSource } from './manifest.js';
 import type { BlockEntries } from './table-block.js';
@@ -40,7 +41,7 @@ function sharedKeys(tables: readonly TableFile[]): Buffer[] {
 }
 
 /** The newest version of a key in the tables; undefined if there is none. */
-export async function newestState(source: TableSource, key: Buffer): Promise<KeyState | undefined> {
+async function newestState(source: TableSource, key: Buffer): Promise<KeyState | undefined> {
   const finder = new NewestState(key);
   const below = Buffer.concat([key, Buffer.alloc(1)]);
   for await (const _ of walkTables(source, { from: key, below }, finder));
@@ -64,4 +65,22 @@ class NewestState implements EntrySink {
       : Buffer.from(source.subarray(valueStart, valueEnd));
     this.found = { key: this.#key, sequence, value };
   }
+}
+
+/** Writes the newest versions of keys again, unless its logs had later ones. Older versions then stay invisible. */
+export async function writeAgain(
+  store: Pick<KeyValueStore, 'batch'>,
+  manifest: TableSource,
+  states: readonly KeyState[],
+): Promise<void> {
+  const batch = store.batch();
+  for (const { key, sequence, value } of states) {
+    // After opening, everything is in tables.
+    const newest = await newestState(manifest, key);
+    // If there is none, a log deleted the key, and a merge has already removed the deletion.
+    if (newest === undefined || newest.sequence > sequence) continue;
+    if (value === undefined) batch.del(key);
+    else batch.put(key, value);
+  }
+  await batch.write();
 }
