@@ -4,7 +4,7 @@ import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './file-names.js';
  * Enough for 25 minutes at ten marks per second. If the storage is unavailable for longer, marks
  * are removed evenly.
  */
-const MAX_MARKS = 16_384;
+export const MAX_MARKS = 16_384;
 /**
  * After a day, the remaining marks are about 6 seconds apart, after a week 50: at most 1/7000 of
  * that time.

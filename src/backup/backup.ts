@@ -34,7 +34,7 @@ const FULL_BACKUP_RANK_DELAY_MS = 900_000;
 const RETRY_MS = 2000;
 const WARN_INTERVAL_MS = 60_000;
 /** Unsaved entries are kept in memory for at most this long; later they are read from disk. */
-const HOLD_MS = 10_000;
+export const HOLD_MS = 10_000;
 /** If the backup is this far behind, a warning is logged. */
 const LATE_MS = 60_000;
 /** Maximum time that a stop waits until the last writes are saved. */

@@ -34,7 +34,7 @@ const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
  * store frees no space. On a slow link, a part of 16 MiB takes minutes. This is also the interval
  * of the check.
  */
-const STALL_MS = 600_000;
+export const STALL_MS = 600_000;
 
 export interface FullBackupWriterDependencies {
   readonly storage: BackupStorage;

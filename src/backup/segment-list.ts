@@ -1,7 +1,7 @@
 import { type BackupFile, namedFile } from './file-names.js';
 
 /** The numbers that are stored for each segment. */
-const NUMBERS = 6;
+export const NUMBERS = 6;
 /** Segments whose numbers are stored together; this takes 768 kB. */
 const SEGMENTS_PER_BLOCK = 1 << 14;
 

@@ -17,7 +17,7 @@ export interface ClientLimits {
 /** The memory of a watch without its keys: 431,000 watches fill a heap of 256 MiB. */
 export const WATCH_BYTES = 640;
 /** An allowance for the memory of a lease, which has no part of variable size. */
-const LEASE_BYTES = 512;
+export const LEASE_BYTES = 512;
 
 export const DEFAULT_CLIENT_LIMITS: ClientLimits = {
   maxWatches: 1_000_000,

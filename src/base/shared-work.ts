@@ -2,7 +2,7 @@ import { EtcdError } from './errors.js';
 import { Semaphore } from './semaphore.js';
 
 /** Limit of different waiting computations: more than anybody needs, and cheap to store. */
-const MAX_WAITING = 32;
+export const MAX_WAITING = 32;
 
 /**
  * Runs long computations over all data, one at a time. Callers that ask for the same computation before it

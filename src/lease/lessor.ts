@@ -7,7 +7,7 @@ import { type Expiring, ExpiryQueue } from './expiry-queue.js';
 import { RevocationWaits } from './revocation-waits.js';
 
 /** Revoked leases may stay in the queue until their time is over, but not many more than these. */
-const MAX_REVOKED_IN_QUEUE = 1000;
+export const MAX_REVOKED_IN_QUEUE = 1000;
 
 /** The longest TTL a client may ask for, in seconds. */
 export const MAX_LEASE_TTL_SECONDS = 9_000_000_000;

@@ -13,7 +13,7 @@ import type { RevisionPins } from './revision-pins.js';
 import type { KeyValueHash, RecordStore } from './types.js';
 
 /** Number of compaction hashes that are kept, in memory only. */
-const MAX_STORED = 10;
+export const MAX_STORED = 10;
 /** Index entries processed per turn of the event loop. */
 const ENTRIES_PER_TURN = 20_000;
 

@@ -5,7 +5,7 @@
  * In memory, a change is identified by two numbers: its main revision and its `code`, which is `sub * 2`,
  * plus 1 for a deletion. Within a main revision, codes have the same order as sub revisions.
  */
-const KEY_LENGTH = 17;
+export const KEY_LENGTH = 17;
 const TOMBSTONE_KEY_LENGTH = 18;
 const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;

@@ -16,7 +16,7 @@ const KEEP_ALIVE_MS = 30_000;
  * How long a piece may wait for the socket while the member is heard. A full socket takes more only after up to 1.4 MB
  * have left. There is a limit because one connection can die alone.
  */
-const MAX_PIECE_WAIT_MS = 5 * 60_000;
+export const MAX_PIECE_WAIT_MS = 5 * 60_000;
 
 export interface SnapshotSenderDependencies {
   readonly context: PeerContext;

@@ -48,13 +48,13 @@ import * as acceptor from '../../src/transport/tls/acceptor.js';
 import * as chain from '../../src/transport/tls/chain.js';
 import * as tlsFiles from '../../src/transport/tls/files.js';
 
-const count = (value: number): string => value.toLocaleString('en-US');
+export const count = (value: number): string => value.toLocaleString('en-US');
 const seconds = (value: number): string => `${count(value)} s`;
-const time = (valueMs: number): string => seconds(valueMs / 1000);
+export const time = (valueMs: number): string => seconds(valueMs / 1000);
 const share = (bytes: number): string => `1/${availableMemoryBytes() / bytes} of the memory`;
 
 /** Exact: in the largest unit that needs no more than a half. */
-function size(bytes: number): string {
+export function size(bytes: number): string {
   for (const [unit, power] of Object.entries({ GiB: 30, MiB: 20, KiB: 10 })) {
     const value = bytes / 2 ** power;
     if (value >= 1 && value < 1024 && Number.isInteger(2 * value)) return `${count(value)} ${unit}`;
@@ -62,7 +62,7 @@ function size(bytes: number): string {
   return `${count(bytes)} bytes`;
 }
 
-const flag = (name: FlagName): number => Number(FLAG_TABLE[name].defaultText);
+export const flag = (name: FlagName): number => Number(FLAG_TABLE[name].defaultText);
 const tickMs = flag('heartbeat-interval');
 const timing = { tickMs, electionTicks: flag('election-timeout') / tickMs };
 

@@ -1,14 +1,14 @@
-/** The generated parts of docs/reference.md. Each stands between `<!-- name -->` and `<!-- end -->`. */
+/** The generated parts of the manual. Each stands between `<!-- name -->` and `<!-- end -->`. */
 import './large-machine.js';
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describeGates } from '../../src/config/feature-gates.js';
 import { FLAG_TABLE, type FlagName, SECTIONS } from '../../src/config/flags.js';
 import { repositoryRoot } from '../support/repository.js';
 import { LIMITS } from './limits.js';
 
-export const PAGE_FILE = join(repositoryRoot, 'docs', 'reference.md');
+const REFERENCE_PAGE = 'docs/reference.md';
 
 export type Parts = Readonly<Record<string, string>>;
 type Row = readonly string[];
@@ -22,8 +22,8 @@ export function table(head: Row, rows: readonly Row[]): string {
 export const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 
 /** The page as it is on disk, with these parts in the place of its own. */
-export function pageWith(parts: Parts): string {
-  let page = readFileSync(PAGE_FILE, 'utf8');
+function pageWith(parts: Parts, path: string): string {
+  let page = readFileSync(join(repositoryRoot, path), 'utf8');
   for (const [name, text] of Object.entries(parts)) {
     const place = new RegExp(`<!-- ${name} -->\n[^]*?<!-- end -->`);
     assert.match(page, place);
@@ -32,11 +32,15 @@ export function pageWith(parts: Parts): string {
   return page;
 }
 
-export function assertPageHas(parts: Parts): void {
-  const lines = readFileSync(PAGE_FILE, 'utf8').split('\n');
-  const wanted = pageWith(parts).split('\n');
+export function updatePage(parts: Parts, path = REFERENCE_PAGE): void {
+  writeFileSync(join(repositoryRoot, path), pageWith(parts, path));
+}
+
+export function assertPageHas(parts: Parts, path = REFERENCE_PAGE): void {
+  const lines = readFileSync(join(repositoryRoot, path), 'utf8').split('\n');
+  const wanted = pageWith(parts, path).split('\n');
   const first = wanted.findIndex((line, index) => line !== lines[index]);
-  const advice = `docs/reference.md:${first + 1} is out of date: run "npm run reference"`;
+  const advice = `${path}:${first + 1} is out of date: run "npm run reference"`;
   assert.equal(first, -1, `${advice}\nis:     ${lines[first]}\nwanted: ${wanted[first]}`);
 }
 

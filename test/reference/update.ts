@@ -1,13 +1,14 @@
-/** `npm run reference`: writes the generated parts of docs/reference.md again. */
+/** `npm run reference`: writes the generated parts of docs/reference.md and docs/internals-store.md again. */
 import './large-machine.js';
-import { writeFileSync } from 'node:fs';
 import { CleanupList } from '../support/cleanup.js';
-import { PAGE_FILE, pageWith, partsFromCode } from './page.js';
+import { BOUNDS_PAGE, boundsFromCode } from './bounds.js';
+import { partsFromCode, updatePage } from './page.js';
 import { partsFromPrograms } from './programs.js';
 
 const cleanup = new CleanupList();
 try {
-  writeFileSync(PAGE_FILE, pageWith({ ...partsFromCode(), ...(await partsFromPrograms(cleanup)) }));
+  updatePage(await boundsFromCode(), BOUNDS_PAGE);
+  updatePage({ ...partsFromCode(), ...(await partsFromPrograms(cleanup)) });
 } finally {
   await cleanup.run();
 }

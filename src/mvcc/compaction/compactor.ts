@@ -55,7 +55,7 @@ interface Job {
 const RETRIES = { firstMs: 10_000, longestMs: 10 * 60_000 };
 
 /** Clients may compact faster than records are removed. Further compactions are merged into the last one. */
-const MAX_WAITING_JOBS = 16;
+export const MAX_WAITING_JOBS = 16;
 
 class Interrupted extends Error {}
 

@@ -10,7 +10,7 @@ import { codeOf, sizeOf } from '../sized-code.js';
 /** What a record takes in a table beside its value: its key, its checksum, a sequence number and three lengths. */
 const RECORD_OVERHEAD_BYTES = 28;
 /** Each snapshot ends a table, however small. Counting this much for each limits their number. */
-const TABLE_OVERHEAD_BYTES = 64 << 10;
+export const TABLE_OVERHEAD_BYTES = 64 << 10;
 const VERSIONS_PER_TURN = 16_384;
 
 export interface CountedRegion extends SpaceRegion {

@@ -8,7 +8,7 @@ import type { StoreSpace } from '../types.js';
 import { type CountedRegion, subtractLive, uncounted } from './dead-bytes.js';
 
 /** Nothing happens until the tables take this much more than is in use. */
-const TOLERATED_SHARE = 0.3;
+export const TOLERATED_SHARE = 0.3;
 /** A region is rewritten only if this frees at least a fifth of it. That is enough to get below the limit. */
 const MIN_DEAD_SHARE = 0.2;
 /** On a disk that is nearly full, this is worth a rewrite. */

@@ -28,7 +28,7 @@ const MAX_BYTEWISE_COPY_BYTES = 64;
  */
 const BYTES_PER_ROW = 96;
 const BYTES_PER_KEY_BYTE = 1.3;
-const BYTES_PER_OLDER_VERSION = 32;
+export const BYTES_PER_OLDER_VERSION = 32;
 const BYTES_PER_LEASED_KEY = 80;
 
 /** What all rows hold together. */

@@ -10,9 +10,9 @@ import {
 import type { LogPiece, Wal } from '../../storage/wal/index.js';
 
 /** Bytes per read: about ten milliseconds of work, spread over several turns. */
-const PIECE_BYTES = 2 << 20;
+export const PIECE_BYTES = 2 << 20;
 /** This many lagging members can be served at once without evicting each other's cached entries. */
-const MAX_PIECES = 6;
+export const MAX_PIECES = 6;
 /** The cache is emptied when nothing was read for this long. */
 const KEEP_MS = 10_000;
 

@@ -8,7 +8,7 @@ const PERIOD_MS = 1000;
  * Limit of recorded revisions: the last hour with a precision of one second, and earlier times less
  * precisely. They take half a megabyte.
  */
-const MAX_MARKS = 4096;
+export const MAX_MARKS = 4096;
 
 /**
  * The distance between a mark and the write that ends it. A time in this gap stands for "not

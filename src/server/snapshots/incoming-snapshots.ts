@@ -20,7 +20,7 @@ export interface IncomingSnapshotOptions {
  * If this many snapshots are waiting to be installed, further ones are refused, and the leader sends them
  * again.
  */
-const MAX_AWAITED = 2;
+export const MAX_AWAITED = 2;
 
 /** The steps of receiving a database. Each is reported when it is done. */
 export type IncomingStep = 'body stored' | 'backend written' | 'backend staged';

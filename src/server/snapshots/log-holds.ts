@@ -6,7 +6,7 @@ const HOLD_AFTER_MS = 10 * 60_000;
  * Maximum duration of a hold, however slow the transfer is. A store of 30 GB takes a quarter of an hour or more. The
  * disk space of the held entries has its own limit.
  */
-const MAX_HOLD_MS = 2 * 60 * 60_000;
+export const MAX_HOLD_MS = 2 * 60 * 60_000;
 
 interface Hold {
   readonly index: number;

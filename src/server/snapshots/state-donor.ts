@@ -16,7 +16,7 @@ import { DatabaseSnapshot, FileSnapshot, includesMember, type SentState } from '
 
 const PIECE_BYTES = 4 << 20;
 /** A frozen state keeps deleted records on disk. */
-const IDLE_MS = 30_000;
+export const IDLE_MS = 30_000;
 
 export interface StateDonorDependencies {
   readonly backend: Backend;

@@ -6,7 +6,7 @@ import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/et
 import type { Backend } from '../../storage/backend/index.js';
 
 /** The cost of a lease and of a key in addition to their bytes, as in etcd. */
-const LEASE_COST_BYTES = 64;
+export const LEASE_COST_BYTES = 64;
 const KEY_COST_BYTES = 256;
 
 /** The default quota. A larger one only causes a warning. */

@@ -37,7 +37,7 @@ import type { RecordRun } from './write-buffer.js';
 export type { BackendOptions };
 
 /** A start shortens a list of deleted records that has this many times its limit. */
-const LONG_LIST_FACTOR = 8;
+export const LONG_LIST_FACTOR = 8;
 
 export interface BackendDependencies {
   readonly clock: Clock;

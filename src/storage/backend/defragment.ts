@@ -15,7 +15,7 @@ import { groupsOf, sizeOfAll, type TableGroup } from './table-groups.js';
 
 const KEY_BUCKET = prefixedRange('key');
 /** LevelDB ends a table when it overlaps ten of the next level, and a merge takes up to 25 in all. */
-const METADATA_MERGE_BYTES = 24 * METADATA_TABLE_BYTES;
+export const METADATA_MERGE_BYTES = 24 * METADATA_TABLE_BYTES;
 /** A deletion is in LevelDB's log, in a table, and in the merge of that table. */
 const DELETION_COPIES = 3;
 const RECORD_OVERHEAD_BYTES = 16;

@@ -2,7 +2,7 @@ import { compareKeys, type RecordVisitor } from './leveldb/index.js';
 
 /** A change copies and stores one chunk, which has about 200 revisions at most. */
 const MAX_CHUNK_BYTES = 4096;
-const LENGTH_BYTES = 2;
+export const LENGTH_BYTES = 2;
 const KEYS_PER_CHANGE = 1000;
 
 /** A key as a latin1 string, and whether it joins the set or leaves it. */

@@ -21,7 +21,7 @@ import { removeOldMetadata } from './old-metadata.js';
 const FIRST_FORMAT_WITH_CHECKSUMS = 2;
 const OLD_LIVE_KEY = Buffer.concat([Buffer.from([OLD_LOCAL_PREFIX]), LIVE_KEY]);
 /** LevelDB holds every table of its manifest in memory while it opens, also those that are gone. */
-const LONG_MANIFEST_BYTES = 2 << 20;
+export const LONG_MANIFEST_BYTES = 2 << 20;
 /** More than the manifest needs for a table of revisions. */
 const MANIFEST_BYTES_PER_TABLE = 128;
 

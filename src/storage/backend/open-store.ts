@@ -37,15 +37,15 @@ const DEFAULT_BATCH_INTERVAL_MS = 100;
 const DEFAULT_BATCH_LIMIT = 10_000;
 const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
 const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
-const DEFAULT_LIST_LIMIT_BYTES = memoryLimitBytes(32 << 20, 1 / 64);
+export const DEFAULT_LIST_LIMIT_BYTES = memoryLimitBytes(32 << 20, 1 / 64);
 /** How often to look at the size of the manifests, while the store is in use. */
 const MANIFEST_CHECK_INTERVAL_MS = 1000;
 /**
  * Each memtable becomes a table that is never merged, so a larger one saves no work, only files. At most two are in
  * memory, and in the logs that the next start reads.
  */
-const MEMTABLE_BYTES = 4 << 20;
-const METADATA_MEMORY_BYTES = 1 << 20;
+export const MEMTABLE_BYTES = 4 << 20;
+export const METADATA_MEMORY_BYTES = 1 << 20;
 /** The soak ages LevelDB with the smallest memtables that it accepts. */
 const SMALL_MEMTABLE_BYTES = process.env.KVORUM_SMALL_TABLES === '1' ? 64 << 10 : undefined;
 

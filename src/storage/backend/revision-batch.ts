@@ -10,7 +10,7 @@ import { compareKeys } from './leveldb/index.js';
  * LevelDB never splits a batch, so a large one becomes one table, and a start needs three times its size in memory.
  * The metadata decides which revisions count, so they can be written in parts.
  */
-const PART_BYTES = 2 << 20;
+export const PART_BYTES = 2 << 20;
 /** What LevelDB adds to a record. */
 const RECORD_OVERHEAD_BYTES = 16;
 const CHUNKS_PER_TURN = 16;

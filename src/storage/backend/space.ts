@@ -16,7 +16,7 @@ import type { SplitDatabase } from './split-database.js';
 
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
-const TOLERATED_LIST_TABLE_BYTES = 8 << 20;
+export const TOLERATED_LIST_TABLE_BYTES = 8 << 20;
 /** A reader keeps the old tables. Beside one, a defragmentation leaves this much free, or waits. */
 const READER_RESERVE_BYTES = 128 << 20;
 /** Enough for the sweep of a few million records. */

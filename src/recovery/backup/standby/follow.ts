@@ -18,7 +18,7 @@ const STUCK: BackOff = { firstMs: 5000, longestMs: 60_000 };
 const REPORT_INTERVAL_MS = 60_000;
 const STORE_CHECK_INTERVAL_MS = 3_600_000;
 /** Limit of old stores that are kept, each of full size. A promotion ignores this limit. */
-const MAX_KEPT_STORES = 3;
+export const MAX_KEPT_STORES = 3;
 
 export interface FollowOptions {
   readonly dataDir: string;

@@ -1,0 +1,349 @@
+/**
+ * The tables under "Bounds" in docs/internals-store.md. Each limit is the constant that the code uses. Sizes that
+ * follow from a data structure or from LevelDB have no constant, and are plain text.
+ */
+import './large-machine.js';
+import * as snapshot from '../../src/api/snapshot.js';
+import * as applyTimes from '../../src/backup/apply-times.js';
+import * as backup from '../../src/backup/backup.js';
+import * as fullBackup from '../../src/backup/full-backup-writer.js';
+import * as segmentList from '../../src/backup/segment-list.js';
+import * as clientLimits from '../../src/base/client-limits.js';
+import * as sharedWork from '../../src/base/shared-work.js';
+import { FLAG_TABLE } from '../../src/config/flags.js';
+import * as lessor from '../../src/lease/lessor.js';
+import * as compactor from '../../src/mvcc/compaction/compactor.js';
+import * as deadBytes from '../../src/mvcc/compaction/dead-bytes.js';
+import * as reclaimer from '../../src/mvcc/compaction/space-reclaimer.js';
+import * as mvcc from '../../src/mvcc/defaults.js';
+import * as hashes from '../../src/mvcc/hashes.js';
+import * as keyRows from '../../src/mvcc/key-index/key-rows.js';
+import * as listViews from '../../src/mvcc/list-views.js';
+import * as revisionKey from '../../src/mvcc/revision-key.js';
+import { type PeerTransportOptions, toSettings } from '../../src/peer/options.js';
+import * as sender from '../../src/peer/snapshot-sender.js';
+import * as follow from '../../src/recovery/backup/standby/follow.js';
+import * as diskLog from '../../src/server/replication/disk-log.js';
+import * as truncator from '../../src/server/replication/log-truncator.js';
+import * as revisionTimes from '../../src/server/services/revision-times.js';
+import * as incoming from '../../src/server/snapshots/incoming-snapshots.js';
+import * as logHolds from '../../src/server/snapshots/log-holds.js';
+import * as outgoing from '../../src/server/snapshots/outgoing-snapshots.js';
+import * as donor from '../../src/server/snapshots/state-donor.js';
+import * as quota from '../../src/server/state/quota.js';
+import * as backend from '../../src/storage/backend/backend.js';
+import * as database from '../../src/storage/backend/database.js';
+import * as defragment from '../../src/storage/backend/defragment.js';
+import * as deletedKeys from '../../src/storage/backend/deleted-keys.js';
+import * as levelDatabase from '../../src/storage/backend/level-database.js';
+import * as oldLayouts from '../../src/storage/backend/old-layouts.js';
+import * as openStore from '../../src/storage/backend/open-store.js';
+import * as revisionBatch from '../../src/storage/backend/revision-batch.js';
+import * as space from '../../src/storage/backend/space.js';
+import * as tableGroups from '../../src/storage/backend/table-groups.js';
+import * as wal from '../../src/storage/wal/wal.js';
+import { count, flag, size, time } from './limits.js';
+import { type Parts, table } from './page.js';
+
+export const BOUNDS_PAGE = 'docs/internals-store.md';
+
+/** With this much, each limit is its share of the memory. */
+const SMALL_MEMORY_BYTES = 256 << 20;
+
+const share = (smallBytes: number): string => `1/${SMALL_MEMORY_BYTES / smallBytes} of the memory`;
+const minutes = (valueMs: number): number => valueMs / 60_000;
+const { snapshotIdleTimeoutMs } = toSettings({} as PeerTransportOptions);
+
+/** Loads a second copy of the modules whose limits shrink with the memory. */
+async function loadInSmallContainer() {
+  const load = <Module>(path: string): Promise<Module> => import(`../../src/${path}.js?small`);
+  const { constrainedMemory } = process;
+  process.constrainedMemory = () => SMALL_MEMORY_BYTES;
+  try {
+    return {
+      clientLimits: await load<typeof clientLimits>('base/client-limits'),
+      listViews: await load<typeof listViews>('mvcc/list-views'),
+      openStore: await load<typeof openStore>('storage/backend/open-store'),
+      truncator: await load<typeof truncator>('server/replication/log-truncator'),
+    };
+  } finally {
+    process.constrainedMemory = constrainedMemory;
+  }
+}
+
+type Small = Awaited<ReturnType<typeof loadInSmallContainer>>;
+type Bound = readonly [what: string, bound: string, enforcedBy: string, quota: string];
+
+export async function boundsFromCode(): Promise<Parts> {
+  const small = await loadInSmallContainer();
+  const head = ['what grows', 'bound', 'enforced by', 'quota'];
+  return {
+    'bounds: databases': table(head, databaseBounds(small)),
+    'bounds: log': table(head, logBounds(small)),
+    'bounds: index': table(head, indexBounds(small)),
+    'bounds: readers': table(head, readerBounds(small)),
+  };
+}
+
+const databaseBounds = (small: Small): Bound[] => [
+  ['live revisions', 'the quota', '`Quota`', 'disk'],
+  [
+    'dead revisions in tables',
+    `${reclaimer.TOLERATED_SHARE} times the live ones, and no more than is free beyond 128 MiB; plus ${size(mvcc.withDefaults({}).toleratedDeadBytes)}`,
+    '`SpaceReclaimer`',
+    'plan',
+  ],
+  [
+    'the number of tables',
+    `each further one in a region counts as ${size(deadBytes.TABLE_OVERHEAD_BYTES)} of dead revisions`,
+    '`SpaceReclaimer`',
+    'plan',
+  ],
+  [
+    'the list of deleted revisions',
+    `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES)}. A compaction can exceed that by what it takes from the index`,
+    `\`SpaceReclaimer\`; a start at ${backend.LONG_LIST_FACTOR} times the limit`,
+    'reserve; the excess is memory',
+  ],
+  [
+    'dead parts of that list in tables',
+    `twice the list, plus ${size(space.TOLERATED_LIST_TABLE_BYTES)}`,
+    '`SpaceReclaimer`',
+    'plan',
+  ],
+  [
+    'other dead metadata',
+    'the most that was ever live, plus about 25 MiB',
+    "LevelDB's merges; `defrag`",
+    'plan',
+  ],
+  [
+    'uncommitted revisions',
+    `one commit and one entry. A start lists them at ${size(revisionKey.KEY_LENGTH + deletedKeys.LENGTH_BYTES)} each, and does not write them again`,
+    '`SplitDatabase`',
+    'reserve',
+  ],
+  [
+    'memtables and logs',
+    `two of ${size(openStore.MEMTABLE_BYTES)} and two of ${size(openStore.METADATA_MEMORY_BYTES)}. A larger entry is written in parts of ${size(revisionBatch.PART_BYTES)}`,
+    'LevelDB, `RevisionBatch`',
+    'reserve, plan',
+  ],
+  [
+    'a merge',
+    `${size(tableGroups.MAX_GROUP_BYTES + database.MAX_TABLE_BYTES)} of revisions, or ${size(defragment.METADATA_MERGE_BYTES)} of metadata`,
+    'the cuts of a start, and the size of tables',
+    'plan',
+  ],
+  [
+    'each manifest and `LOG`',
+    `${size(levelDatabase.DEFAULT_MANIFEST_GROWTH_BYTES)} of growth, and about five times that`,
+    `\`OpenStore\` reopens that LevelDB. A start shortens a manifest that is ${size(oldLayouts.LONG_MANIFEST_BYTES)} longer than its tables need`,
+    'plan',
+  ],
+  ['`*.log.broken`', 'those of one power failure', '`repairLogs`', 'plan'],
+  [
+    'old tables that a reader keeps',
+    'the size of the store for each reader',
+    'below 128 MiB of free space, only regions that are nine tenths dead are rewritten meanwhile',
+    'plan',
+  ],
+];
+
+const logBounds = (small: Small): Bound[] => [
+  [
+    'WAL files',
+    `${flag('max-wals')} of ${wal.SEGMENT_SIZE_BYTES / 1e6} MB (\`--max-wals\`; 0 keeps all), or those that are still needed`,
+    '`LogTruncator` deletes the others after each truncation',
+    'plan',
+  ],
+  [
+    'WAL since the last truncation, which a start reads',
+    `${count(flag('snapshot-count'))} applied entries (\`--snapshot-count\`) or ${size(truncator.MAX_BYTES_BETWEEN_TRUNCATIONS)}, at most ${share(small.truncator.MAX_BYTES_BETWEEN_TRUNCATIONS)}`,
+    '`LogTruncator`',
+    'plan',
+  ],
+  [
+    'WAL for a lagging member',
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot`,
+    '`LogTruncator`',
+    'plan',
+  ],
+  [
+    'WAL for the receiver of a snapshot',
+    `${minutes(logHolds.MAX_HOLD_MS) / 60} hours, and half of the room on its disk; 5 files if the disk reports no size`,
+    '`LogHolds`, `Wal.affordableBytes`',
+    'plan',
+  ],
+  [
+    'WAL for a backup that cannot be written',
+    `held for ${time(backup.HOLD_MS)}, then only within \`--max-wals\``,
+    '`backup/backup.ts`',
+    'plan',
+  ],
+  [
+    'entries that are not applied, in memory and at a start',
+    '1/32 of the memory, at most 1 GiB, and one append more; on a leader 48 MiB',
+    '`AppendQueue`, Raft',
+    'reserve',
+  ],
+  [
+    'entries in flight to a follower',
+    "32 MiB, at most 1/32 of the leader's memory",
+    'Raft',
+    'reserve',
+  ],
+  [
+    'entries that arrive while a snapshot is loaded',
+    '256 MiB, at most 1/8 of the memory',
+    '`AppendQueue`',
+    'reserve',
+  ],
+  [
+    'applied entries in memory',
+    `${size(2 * truncator.MEMORY_BYTES)}, and ${diskLog.MAX_PIECES} pieces of ${size(diskLog.PIECE_BYTES)} read back from the WAL`,
+    '`LogTruncator`, `DiskLog`',
+    'reserve',
+  ],
+  [
+    '`wal/*.wal.broken`',
+    'one segment; none if less than 64 MiB would stay free',
+    '`repairWal`',
+    'plan',
+  ],
+  [
+    '`snap/*.snap`, `snap/*.snap.db`',
+    `${flag('max-snapshots')} of each (\`--max-snapshots\`)`,
+    '`Snapshotter`',
+    'plan',
+  ],
+  [
+    'received snapshots',
+    `one in transfer, dropped after ${time(snapshotIdleTimeoutMs)} of silence; a new one is refused while ${incoming.MAX_AWAITED} wait. A bbolt file needs its size twice`,
+    '`IncomingSnapshots`; a start removes the remains',
+    'plan',
+  ],
+];
+
+const indexBounds = (small: Small): Bound[] => [
+  ['key index: keys, old versions, leased keys', '`--quota-memory-bytes`', '`NOSPACE`', 'memory'],
+  [
+    'key index: rows of removed keys',
+    'about 60 bytes for each key of the peak since the start; new keys reuse them',
+    'the memory quota at that peak',
+    'reserve',
+  ],
+  [
+    'key index: spare room for keys and versions',
+    'given back when half of it (keys) or three quarters (versions) are unused',
+    '`KeyBytes`, `Histories`',
+    'memory, as an estimate',
+  ],
+  [
+    'deletions at the compacted revision',
+    'those of one revision, until the next compaction',
+    '`Compactor`',
+    'memory; half when it is nearly full',
+  ],
+  [
+    '`index.checkpoint`',
+    'one, and one being written; none in the last 64 MiB of the disk. A stale one goes at once, a half-written one at the start',
+    '`CheckpointFile`, `Checkpointer`',
+    'plan',
+  ],
+  [
+    'waiting compactions',
+    `${compactor.MAX_WAITING_JOBS}; later ones are merged into the last`,
+    '`Compactor`',
+    'reserve',
+  ],
+  [
+    'versions that a compaction has dropped',
+    '20 bytes each, for one compaction',
+    `the memory quota, which counted ${keyRows.BYTES_PER_OLDER_VERSION}`,
+    'reserve',
+  ],
+  [
+    'versions that a sweep keeps',
+    '8 to 36 bytes for each key, for one sweep',
+    'the memory quota',
+    'reserve',
+  ],
+  [
+    'hashes',
+    `${hashes.MAX_STORED} of compactions; one is computed while ${sharedWork.MAX_WAITING} wait`,
+    '`Hashes`',
+    'reserve',
+  ],
+  [
+    'times of revisions',
+    `${count(revisionTimes.MAX_MARKS)} marks; older ones are thinned`,
+    '`RevisionTimes`',
+    'reserve',
+  ],
+  [
+    'leases',
+    `\`--max-leases\`: ${size(clientLimits.LEASE_BYTES)} each in ${share(small.clientLimits.DEFAULT_CLIENT_LIMITS.maxLeases * clientLimits.LEASE_BYTES)}, at most ${count(flag('max-leases'))}. Revoked ones in the expiry queue: as many as there are leases, plus ${count(lessor.MAX_REVOKED_IN_QUEUE)}`,
+    'the API, `Lessor`',
+    `disk, ${size(quota.LEASE_COST_BYTES)} each`,
+  ],
+  ['ids of removed members', 'none, as in etcd: one small record for each removal', '', ''],
+];
+
+const readerBounds = (small: Small): Bound[] => [
+  [
+    'a list that is being sent',
+    `gives way to a compaction; its view lasts ${minutes(listViews.VIEW_LIFETIME_MS)} minutes. At most ${listViews.MAX_LIST_VIEWS} views, one for each ${size(SMALL_MEMORY_BYTES / small.listViews.MAX_LIST_VIEWS)} of memory`,
+    '`ListViews`',
+    'reserve',
+  ],
+  [
+    'tables kept for `snapshot save`',
+    `${snapshot.MAX_OPEN} states. A client that reads nothing is ended after ${time(snapshot.PATIENCE_MS)} if others wait, and after a minute if less than 256 MB are free`,
+    '`api/snapshot.ts`',
+    'plan',
+  ],
+  [
+    'tables kept for other members',
+    `${outgoing.MAX_CONCURRENT} states for snapshots, each until ${time(snapshotIdleTimeoutMs)} without progress, or about ${minutes(sender.MAX_PIECE_WAIT_MS)} minutes if its receiver still answers; one for a repair, until ${time(donor.IDLE_MS)} of silence`,
+    '`OutgoingSnapshots`, `StateDonor`',
+    'plan',
+  ],
+  [
+    'tables kept for a full backup',
+    `one state, until the storage has taken nothing for ${minutes(fullBackup.STALL_MS)} to ${minutes(2 * fullBackup.STALL_MS)} minutes`,
+    '`backup/full-backup-writer.ts`',
+    'plan',
+  ],
+  [
+    'files of the backup',
+    `\`--backup-retention\` (\`${FLAG_TABLE['backup-retention'].defaultText}\`; 0 keeps all), back to the full backup before that`,
+    '`backup/expired.ts`',
+    '',
+  ],
+  [
+    'memory of the backup',
+    `${count(applyTimes.MAX_MARKS)} times of entries; ${size(segmentList.NUMBERS * Float64Array.BYTES_PER_ELEMENT)} for each segment since the last full backup`,
+    '`ApplyTimes`, `--backup-base-interval`',
+    'reserve',
+  ],
+  [
+    'old stores of a standby',
+    `${follow.MAX_KEPT_STORES}, each of full size`,
+    '`backup follow`',
+    'plan',
+  ],
+  [
+    '`backend.damaged`, `member.damaged-log`',
+    'one of each, of full size',
+    'the next repair replaces it',
+    'plan',
+  ],
+  [
+    '`member.damaged-<time>`',
+    'one for each that the operator or a promotion sets aside',
+    'the operator',
+    'plan',
+  ],
+  ['`scratch`, `initial-restore`', 'one store each', 'a start removes them', 'plan'],
+];
