@@ -54,11 +54,15 @@ export function contendersOf({
   ];
 }
 
-function printLine(cells: readonly string[]): void {
+export function printLine(cells: readonly string[]): void {
   console.log(`| ${cells.join(' | ')} |`);
 }
 
-function printRow(row: Row, [first = [], ...others]: readonly Measures[][]): void {
+/** A line for each measure, from the rounds of each server. */
+export function printRow(
+  row: Pick<Row, 'name'>,
+  [first = [], ...others]: readonly Measures[][],
+): void {
   for (const name of MEASURE_NAMES) {
     const base = medians(first)[name];
     const isMeasured = [first, ...others].flat().some((measures) => measures[name] !== undefined);

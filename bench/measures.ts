@@ -28,6 +28,7 @@ export const MEASURES = {
   fillCpuSeconds: { title: 'the fill: server CPU s', better: 'lower' },
   periodWrittenMegabytes: { title: 'a period: written to the device, mean, MB', better: 'lower' },
   periodCpuSeconds: { title: 'a period: server CPU s, mean', better: 'lower' },
+  periodP50Us: { title: 'a period: p50 of the writes, median, µs', better: 'lower' },
   periodP99Us: { title: 'a period: p99 of the writes, median, µs', better: 'lower' },
   longestWriteUs: { title: 'longest write, µs', better: 'lower' },
   retriedWrites: { title: 'writes that failed and were sent again', better: 'none' },

@@ -37,6 +37,8 @@ export interface ServerOptions {
   mutualTls?: boolean;
   /** It answers no linearizable read. */
   isLearner?: boolean;
+  /** Its data is somewhere below this directory, instead of below TMPDIR. */
+  parentDirectory?: string;
 }
 
 /** What the start of a server took. */
@@ -62,7 +64,7 @@ export class BenchServer {
     this.contender = contender;
     this.clientPort = clientPort;
     this.peerPort = peerPort;
-    this.directory = benchDirectory();
+    this.directory = benchDirectory(options.parentDirectory);
     this.options = options;
   }
 

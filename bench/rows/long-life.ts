@@ -20,6 +20,7 @@ const RETRY_FOR_MS = 60_000;
 const PHYSICAL = { historyMs: 30_000, periodMs: 20_000 };
 
 interface Period extends Cost {
+  p50Us: number;
   p99Us: number;
   maxUs: number;
   /** The largest sample. */
@@ -70,7 +71,13 @@ async function runPeriods(
       plane.latenciesOfLast((performance.now() - startMs) / 1000),
       meter.lap(),
     ]);
-    const period = { ...samples, ...cost, p99Us: writes.quantileUs(0.99), maxUs: writes.maxUs };
+    const period = {
+      ...samples,
+      ...cost,
+      p50Us: writes.quantileUs(0.5),
+      p99Us: writes.quantileUs(0.99),
+      maxUs: writes.maxUs,
+    };
     report(number > 0 ? `period ${number}` : 'without a compaction', period);
     if (number > 0) periods.push(period);
   }
@@ -103,13 +110,20 @@ function summarize(periods: readonly Period[], rest: Cost): Measures {
     ...medians(periods.map(({ memory }) => memory)),
     periodWrittenMegabytes: perPeriod('writtenMegabytes'),
     periodCpuSeconds: perPeriod('cpuSeconds'),
+    periodP50Us: median(periods.map(({ p50Us }) => p50Us)),
     periodP99Us: median(periods.map(({ p99Us }) => p99Us)),
     longestWriteUs: Math.max(...periods.map(({ maxUs }) => maxUs)),
     largestDiskMegabytes: Math.max(...periods.map(({ diskMegabytes }) => diskMegabytes)),
   };
 }
 
-async function longLife(bench: RowBench, pods: number, periodCount: number): Promise<Measures> {
+/** `aroundUpdates` must call its argument, which runs the periods. */
+export async function longLife(
+  bench: RowBench,
+  pods: number,
+  periodCount: number,
+  aroundUpdates = (run: () => Promise<void>) => run(),
+): Promise<Measures> {
   const meter = await CostMeter.start(await bench.startServer());
   const fill: Measures = {};
   const afterFill = async (): Promise<void> => {
@@ -120,7 +134,10 @@ async function longLife(bench: RowBench, pods: number, periodCount: number): Pro
   };
   const load = largeClusterLoad(bench, podsOf(bench.size(pods, 600)));
   return ControlPlane.run({ ...load, afterFill, retryForMs: RETRY_FOR_MS }, async (plane) => {
-    const periods = await runPeriods(bench, plane, meter, bench.size(periodCount, 2));
+    let periods: Period[] = [];
+    await aroundUpdates(async () => {
+      periods = await runPeriods(bench, plane, meter, bench.size(periodCount, 2));
+    });
     await plane.stopUpdates();
     const rest = await meter.lapUntilIdle();
     report('until idle', rest);

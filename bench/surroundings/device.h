@@ -1,4 +1,4 @@
-// What delay.c and slow-disk.c share. native-program.ts is the other side.
+// What the C programs here share. native-program.ts is the other side.
 #define _GNU_SOURCE
 #include <err.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NS_PER_US = 1000, NS_PER_SECOND = 1000000000 };
+enum { NS_PER_US = 1000, NS_PER_SECOND = 1000000000, BLOCK_BYTES = 4096 };
 
 static int64_t now_ns(void) {
   struct timespec now;
