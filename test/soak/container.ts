@@ -9,11 +9,11 @@ export class Container {
   readonly #path: string;
   readonly #eventsFile: string;
 
-  constructor(limitBytes: number) {
+  constructor(name: string, limitBytes: number) {
     const v1 = /:memory:(.*)/.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
     // In v2, a group with processes cannot pass a controller on, so ours cannot be the parent.
     const parent = v1 === undefined ? ROOT : join(ROOT, 'memory', v1);
-    this.#path = join(parent, `kvorum-soak-${process.pid}`);
+    this.#path = join(parent, `kvorum-soak-${process.pid}-${name}`);
     this.#eventsFile = v1 === undefined ? 'memory.events' : 'memory.oom_control';
     const [limitFile, swapFile, noSwap] =
       v1 === undefined

@@ -39,3 +39,14 @@ export const settledStoreBytes = (inUseBytes: number): number =>
 /** `SpaceReclaimer` counts 64 KiB for each table, however small. The rest is for the metadata, logs and `snap/`. */
 export const settledFiles = (inUseBytes: number): number =>
   Math.ceil(settledTableBytes(inUseBytes) / (64 << 10)) + 100;
+
+/** The members of `--cluster`. Each volume has room for the WAL, and for a received snapshot beside the store. */
+export const clusterSizes = (liveBytes: number) =>
+  [
+    { memoryBytes: CONTAINER_BYTES, maxWals: MAX_WALS, spareBytes: 160 * MIB },
+    { memoryBytes: 512 * MIB, maxWals: MAX_WALS, spareBytes: 96 * MIB },
+    { memoryBytes: 2048 * MIB, maxWals: 5, spareBytes: 128 * MIB },
+  ].map(({ spareBytes, ...sizes }) => ({
+    ...sizes,
+    volumeBytes: 2 * liveBytes + (sizes.maxWals + 1) * WAL_SEGMENT_BYTES + spareBytes,
+  }));

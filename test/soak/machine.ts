@@ -4,11 +4,9 @@ import { join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
 import { Member } from '../support/member.js';
 import { Container } from './container.js';
-import { CONTAINER_BYTES, MAX_WALS, MIB, peakStoreBytes, volumeBytes } from './limits.js';
+import { MIB } from './limits.js';
 import { Volume } from './volume.js';
 
-/** The network namespace is the soak's own, so any port is free. */
-const PORTS = { clientPort: 2379, peerPort: 2380 };
 /** A start is judged by its CPU time. On a busy machine, it lasts many times as long. */
 const START_PATIENCE_MS = 300_000;
 const POLL_MS = 50;
@@ -18,42 +16,56 @@ const FULL_DISK_BYTES = MIB;
 const FAILURE_LINE =
   /^.*(?:"level":"(?:error|fatal|panic)"|failed to (?:free|defragment|purge)|no space left).*$/im;
 
+export interface MachineOptions {
+  readonly name: string;
+  /** The next port is for peers. The network namespace is the soak's own, so any port is free. */
+  readonly clientPort: number;
+  readonly memoryBytes: number;
+  readonly volumeBytes: number;
+  readonly maxWals: number;
+  /** What everything but the WAL may take; by default the whole volume. */
+  readonly storeLimitBytes?: number;
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
 export interface StartOptions {
   /** The directory with `etcd`. */
   readonly bin: string;
   readonly flags: readonly string[];
 }
 
-/** The highest values since they were last taken. */
+/** The extremes since they were last taken. */
 export interface Peaks {
   memoryBytes: number;
   storeBytes: number;
+  leastFreeBytes: number;
 }
 
 /** A member in its container and on its volume. It watches the limits that hold at every moment. */
 export class Machine {
-  readonly clientAddress = `127.0.0.1:${PORTS.clientPort}`;
+  readonly options: MachineOptions;
+  readonly clientAddress: string;
   readonly volume: Volume;
   /** Rejects when a limit is broken, or the member ends by itself. */
   readonly failure: Promise<never>;
   /** The log of the latest run. */
   readonly logPath: string;
   readonly #container: Container;
-  readonly #liveBytes: number;
   readonly #poller: NodeJS.Timeout;
   #fail: (error: unknown) => void = () => {};
   #member: Member | undefined;
   #isEnded = true;
   #isRemoved = false;
-  #peaks: Peaks = { memoryBytes: 0, storeBytes: 0 };
+  #peaks: Peaks = { memoryBytes: 0, storeBytes: 0, leastFreeBytes: Infinity };
   #earlierCpuMs = 0;
   #runCpuMs = 0;
 
-  constructor(directory: string, liveBytes: number) {
-    this.#liveBytes = liveBytes;
-    this.logPath = join(directory, 'member.log');
-    this.volume = new Volume(join(directory, 'volume'), volumeBytes(liveBytes));
-    this.#container = new Container(CONTAINER_BYTES);
+  constructor(directory: string, options: MachineOptions) {
+    this.options = options;
+    this.clientAddress = `127.0.0.1:${options.clientPort}`;
+    this.logPath = join(directory, `${options.name}.log`);
+    this.volume = new Volume(join(directory, options.name), options.volumeBytes);
+    this.#container = new Container(options.name, options.memoryBytes);
     this.failure = new Promise((_, reject) => {
       this.#fail = reject;
     });
@@ -78,14 +90,17 @@ export class Machine {
     if (this.#member?.program.label === bin) this.assertQuietLog();
     writeFileSync(this.logPath, '');
     const program = { command: join(bin, 'etcd'), leadingArguments: [], label: bin };
+    const { name, clientPort, maxWals, environment = {} } = this.options;
     const member = new Member({
-      ...PORTS,
+      name,
+      clientPort,
+      peerPort: clientPort + 1,
       program: this.#container.around(program),
       dataDirectory: this.volume.dataDirectory,
       readyTimeoutMs: START_PATIENCE_MS,
-      environment: { KVORUM_SMALL_TABLES: '1' },
+      environment,
       flags: [
-        ...[`--max-wals=${MAX_WALS}`, '--max-txn-ops=1000'],
+        ...[`--max-wals=${maxWals}`, '--max-txn-ops=1000'],
         ...[`--log-outputs=stderr,${this.logPath}`, ...flags],
       ],
     });
@@ -120,7 +135,7 @@ export class Machine {
 
   takePeaks(): Peaks {
     const peaks = this.#peaks;
-    this.#peaks = { memoryBytes: 0, storeBytes: 0 };
+    this.#peaks = { memoryBytes: 0, storeBytes: 0, leastFreeBytes: Infinity };
     return peaks;
   }
 
@@ -156,9 +171,11 @@ export class Machine {
     const storeBytes = this.volume.readStoreBytes();
     this.#peaks.memoryBytes = Math.max(this.#peaks.memoryBytes, this.readMemoryBytes());
     this.#peaks.storeBytes = Math.max(this.#peaks.storeBytes, storeBytes);
-    if (this.volume.readFreeBytes() < FULL_DISK_BYTES) this.#fail(new Error('the disk is full'));
+    const freeBytes = this.volume.readFreeBytes();
+    this.#peaks.leastFreeBytes = Math.min(this.#peaks.leastFreeBytes, freeBytes);
+    if (freeBytes < FULL_DISK_BYTES) this.#fail(new Error('the disk is full'));
     // The WAL seldom takes all of its share, and the store must not live on the rest.
-    const limitBytes = peakStoreBytes(this.#liveBytes);
+    const limitBytes = this.options.storeLimitBytes ?? Infinity;
     if (storeBytes > limitBytes) {
       this.#fail(new Error(`the store takes more than its ${limitBytes / MIB} MiB of the volume`));
     }

@@ -3,7 +3,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Dice } from '../support/dice.js';
 import { waitUntil } from '../support/wait.js';
 import { daysOf, format, HEAD, type Row, risesOf } from './curves.js';
-import { MIB, settledFiles, settledStoreBytes, settledTableBytes } from './limits.js';
+import {
+  CONTAINER_BYTES,
+  MAX_WALS,
+  MIB,
+  peakStoreBytes,
+  settledFiles,
+  settledStoreBytes,
+  settledTableBytes,
+  volumeBytes,
+} from './limits.js';
 import { Machine } from './machine.js';
 import { Model } from './model.js';
 import { Operations } from './operations.js';
@@ -43,7 +52,16 @@ export class Soak {
 
   constructor(options: SoakOptions) {
     const { directory, liveBytes, seed } = options;
-    const [machine, model, dice] = [new Machine(directory, liveBytes), this.#model, new Dice(seed)];
+    const machine = new Machine(directory, {
+      name: 'member',
+      clientPort: 2379,
+      memoryBytes: CONTAINER_BYTES,
+      volumeBytes: volumeBytes(liveBytes),
+      maxWals: MAX_WALS,
+      storeLimitBytes: peakStoreBytes(liveBytes),
+      environment: { KVORUM_SMALL_TABLES: '1' },
+    });
+    const [model, dice] = [this.#model, new Dice(seed)];
     // With dice of their own, kills leave the order of the shapes as it is.
     const supervisor = new Supervisor(machine, model, new Dice(`kills ${seed}`));
     this.#options = options;
@@ -56,6 +74,10 @@ export class Soak {
       dice: new Dice(`requests ${seed}`),
     });
     this.#shapes = new Shapes(liveBytes, this.#operations, model, dice);
+  }
+
+  get machines(): readonly Machine[] {
+    return [this.#machine];
   }
 
   /** For the report of a failure. */

@@ -1,5 +1,13 @@
 import { execFileSync } from 'node:child_process';
-import { type FSWatcher, mkdirSync, readdirSync, statfsSync, statSync, watch } from 'node:fs';
+import {
+  type FSWatcher,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  watch,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
 import { MIB } from './limits.js';
@@ -21,14 +29,17 @@ interface File {
 /** An ext4 on a loop device. On a tmpfs, the files would count as the member's memory. */
 export class Volume {
   readonly dataDirectory: string;
+  readonly imagePath: string;
   readonly #mountPoint: string;
   readonly #sizeBytes: number;
   readonly #watchers: FSWatcher[] = [];
   #tablesMade = 0;
+  #takenBytes = 0;
 
   /** Exactly `sizeBytes` are free at first. The image is `${mountPoint}.img`. */
   constructor(mountPoint: string, sizeBytes: number) {
     const image = `${mountPoint}.img`;
+    this.imagePath = image;
     this.#mountPoint = mountPoint;
     this.#sizeBytes = sizeBytes;
     this.dataDirectory = join(mountPoint, 'data');
@@ -48,6 +59,17 @@ export class Volume {
   readFreeBytes(): number {
     const { bavail, bsize } = statfsSync(this.#mountPoint);
     return bavail * bsize;
+  }
+
+  /** Takes more space, as another program would. */
+  take(sizeBytes: number): void {
+    this.#takenBytes += sizeBytes;
+    run('fallocate', `--length=${this.#takenBytes}`, join(this.#mountPoint, 'taken'));
+  }
+
+  giveBack(): void {
+    this.#takenBytes = 0;
+    rmSync(join(this.#mountPoint, 'taken'), { force: true });
   }
 
   /** What all but the WAL takes, with deleted files that are still open. It is cheap enough to be polled. */
