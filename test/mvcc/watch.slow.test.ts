@@ -204,6 +204,26 @@ test('a compaction that overtakes a watch on its way ends it, with no gap before
   assert.equal(sink.lines.filter((line) => line.startsWith('1')).length, 5);
 });
 
+test('a compaction before the store has opened its view ends the watch without a gap', async () => {
+  // The view has some of the changes, or none.
+  for (let revision = 3; revision <= 40; revision++) {
+    const records = new MemoryStore();
+    const store = await openStore(records, { cacheSizeBytes: 0 });
+    for (let value = 2; value <= 40; value++) put(store, 'a', String(value));
+    records.closeGroup();
+    const scan = records.scan.bind(records);
+    records.scan = async function* (bucket, range) {
+      records.scan = scan;
+      await store.compact(revision);
+      yield* scan(bucket, range);
+    };
+    const sink = new Recorder();
+    store.openWatchStream(sink).create(watchRequest('a', { startRevision: 2 }));
+    await until(() => sink.lines.length > 0);
+    assert.deepEqual(sink.take(), [`0 compacted at ${revision}`]);
+  }
+});
+
 test('compaction does not touch a watch that is up to date', async () => {
   const store = await openStore(new MemoryStore());
   const sink = new Recorder();

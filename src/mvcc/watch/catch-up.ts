@@ -331,7 +331,11 @@ export class CatchUp {
     const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
     let next = this.pass.cursor;
     const gaps = new RevisionGaps(next);
+    // The store may open its view late, when a compaction has removed changes.
+    let hasView = false;
     for await (const batch of store.scan(Bucket.key, this.rangeFrom(next))) {
+      if (!hasView && next < space.compactedRevision) return;
+      hasView = true;
       if (gaps.isIn(batch, space.compactedRevision)) await store.checkComplete?.();
       if (this.epoch !== epoch) return;
       for (const [key, record] of batch) {
@@ -349,6 +353,7 @@ export class CatchUp {
         this.pass.feed(main, codeOfRevisionKey(key), record);
       }
     }
+    if (!hasView && next < space.compactedRevision) return;
     if (gaps.isAtEnd(end, space.compactedRevision)) await store.checkComplete?.();
     if (this.epoch === epoch) this.finishTurn(end);
   }

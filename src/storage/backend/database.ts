@@ -70,7 +70,7 @@ export interface Database extends KeyValueStore {
    * visits skip the `deleted` keys. Undefined if the file system does not support this.
    */
   freeze(position: SnapshotPosition, deleted?: DeletedKeys): Promise<FrozenFiles | undefined>;
-  /** Whether the files that grow while it is open have reached their limit, and nothing prevents {@link reopen}. */
+  /** Whether the files that grow while it is open have reached their limit, and at most views prevent {@link reopen}. */
   needsReopening(): Promise<boolean>;
   /**
    * Begins these files anew, while reads continue. No batch may be open. It does nothing while a view is open or a

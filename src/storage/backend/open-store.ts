@@ -133,7 +133,7 @@ export class OpenStore {
         },
       },
     );
-    this.views = new Views({ database, queue: this.queue });
+    this.views = new Views({ database, queue: this.queue, clock });
   }
 
   refreshSizeIfStale(): void {
@@ -145,7 +145,7 @@ export class OpenStore {
     const { clock, logger } = this.#dependencies;
     if (clock.nowMs() < this.#checkManifestsAtMs) return;
     this.#checkManifestsAtMs = Number.POSITIVE_INFINITY;
-    void this.#reopenOne()
+    void this.#reopenParts()
       .catch((error: unknown) => {
         if (this.queue.isStopped) return;
         logger.warn("backend: failed to shorten LevelDB's manifest", { error: errorText(error) });
@@ -155,13 +155,15 @@ export class OpenStore {
       });
   }
 
-  /** Only one, so that the lock of the other keeps all processes out. Writes wait in the queue meanwhile. */
-  async #reopenOne(): Promise<void> {
+  /** One at a time, so that the lock of the other keeps all processes out. Writes wait in the queue meanwhile. */
+  async #reopenParts(): Promise<void> {
     const { inner } = this.database;
     for (const part of [inner.metadata, inner.revisions]) {
       if (!(await part.needsReopening())) continue;
-      const resume = await this.queue.flushAndPause();
-      return await inner.reopen(part).finally(resume);
+      await this.views.holdBack(async () => {
+        const resume = await this.queue.flushAndPause();
+        await inner.reopen(part).finally(resume);
+      });
     }
   }
 

@@ -1,4 +1,5 @@
 /** Creates, tracks and closes the consistent views of one database. */
+import type { Clock } from '../../base/clock.js';
 import { BUCKET_NAMES, type BucketName } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { RecordCountError } from './errors.js';
@@ -11,7 +12,11 @@ export interface ViewsDependencies {
   readonly database: CheckedDatabase;
   /** All writes to the database go through it. */
   readonly queue: WriteQueue;
+  readonly clock: Pick<Clock, 'setTimeout'>;
 }
+
+/** How long new views wait for the open ones to end. The time doubles whenever it was too short. */
+export const VIEW_WAIT_MS = { first: 1000, max: 64_000 };
 
 /** All buckets. */
 const EVERYTHING: ReadonlyMap<BucketName, ScanRange> = new Map(
@@ -27,6 +32,12 @@ export class Views {
   /** States that are being frozen. */
   readonly #freezing = new Set<Promise<unknown>>();
   #ended: Error | undefined;
+  /** The open views that read through LevelDB, and whether each has outlasted a wait. */
+  readonly #reading = new Map<BackendView, boolean>();
+  /** Set during {@link holdBack}. Never rejects. */
+  #held: Promise<unknown> | undefined;
+  #onNoneReading: (() => void) | undefined;
+  #waitMs = VIEW_WAIT_MS.first;
 
   constructor(dependencies: ViewsDependencies) {
     this.#dependencies = dependencies;
@@ -39,12 +50,46 @@ export class Views {
 
   /** See `Backend.view`. The view contains only the given ranges. */
   create(ranges = EVERYTHING): Promise<BackendView> {
+    if (this.#held !== undefined) return this.#held.then(() => this.create(ranges));
     return new Promise((resolve, reject) => {
       this.#dependencies.queue.whenFlushed((error) => {
         if (error === null) resolve(this.#openView(ranges));
         else reject(error);
       });
     });
+  }
+
+  /**
+   * Runs `work` when the open views have ended or the wait is over, and lets {@link create} wait until it is done.
+   * Views that overlap would never leave a gap by themselves. For one caller at a time.
+   */
+  holdBack(work: () => Promise<void>): Promise<void> {
+    const done = this.#waitForReaders()
+      .then(work)
+      .finally(() => {
+        this.#held = undefined;
+      });
+    this.#held = done.catch(() => {});
+    return done;
+  }
+
+  async #waitForReaders(): Promise<void> {
+    const { queue, clock } = this.#dependencies;
+    // A reader that stands still delays the others only once.
+    if ([...this.#reading.values()].includes(true)) return;
+    // The views that were asked for earlier open with this flush.
+    await new Promise((flushed) => queue.whenFlushed(flushed));
+    if (this.#reading.size > 0) {
+      let cancel = (): void => {};
+      await new Promise<void>((resolve) => {
+        this.#onNoneReading = resolve;
+        cancel = clock.setTimeout(resolve, this.#waitMs);
+      });
+      cancel();
+    }
+    for (const view of this.#reading.keys()) this.#reading.set(view, true);
+    const { first, max } = VIEW_WAIT_MS;
+    this.#waitMs = this.#reading.size === 0 ? first : Math.min(2 * this.#waitMs, max);
   }
 
   /** @throws RecordCountError if the key bucket has fewer or more records than it should */
@@ -120,9 +165,14 @@ export class Views {
   /** A view of the database's current content. Call it between two writes of the queue. */
   #openView(ranges: ReadonlyMap<BucketName, ScanRange>): BackendView {
     const { database, queue } = this.#dependencies;
-    const closed = (view: BackendView): void => void this.#open.delete(view);
+    const closed = (view: BackendView): void => {
+      this.#open.delete(view);
+      this.#reading.delete(view);
+      if (this.#reading.size === 0) this.#onNoneReading?.();
+    };
     const view = new BackendView(database, ranges, positionOf(queue), closed);
     this.#open.add(view);
+    this.#reading.set(view, false);
     return view;
   }
 }

@@ -66,6 +66,47 @@ test('both LevelDBs begin their files anew, beside writes, reads and checks', as
   }
 });
 
+/** A backend whose manifests soon reach their limit. Each `write` adds a table. */
+async function openAging(context: TestContext) {
+  const path = newPath(context);
+  const backend = await Backend.open(
+    { path, batchIntervalMs: 1, manifestGrowthBytes: 300 },
+    { clock: hurriedClock, logger: silentLogger },
+  );
+  context.after(() => backend.close());
+  const write = async (): Promise<void> => {
+    applyEntry(backend, backend.consistentIndex + 1);
+    await (await backend.freeze()).close();
+  };
+  return { path, backend, write };
+}
+
+test('views that overlap do not put it off for ever', async (context) => {
+  const { path, backend, write } = await openAging(context);
+  const first = manifestOf(path);
+  let view = await backend.view();
+  for (let round = 0; round < 100 && manifestOf(path) === first; round++) {
+    const next = backend.view();
+    await write();
+    await view.close();
+    view = await next;
+  }
+  assert.notEqual(manifestOf(path), first);
+  await view.close();
+});
+
+test('a reader that stands still does not keep others out', async (context) => {
+  const { backend, write } = await openAging(context);
+  await write();
+  const still = await backend.view();
+  for (let round = 0; round < 20; round++) {
+    await write();
+    assert.equal(await findInconsistency(backend), undefined);
+  }
+  assert.deepEqual(await still.get('key', revisionKey(1, 0)), valueAt(1, 0));
+  await still.close();
+});
+
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 
 async function openPart(context: TestContext, disk: Disk = nodeDisk) {
