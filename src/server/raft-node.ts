@@ -11,11 +11,11 @@ import { CONF_STATE_KEY, confStateJson, parseConfState } from './state/conf-stat
  * Limit of bytes in the leader's log that are not applied yet. Together with one more batch, they stay below
  * the queue limit of the write-ahead log (128 MiB). Further requests wait in Proposals.
  */
-const MAX_UNCOMMITTED_BYTES = 48 * 1024 * 1024;
+export const MAX_UNCOMMITTED_BYTES = 48 * 1024 * 1024;
 /** Limit of committed entries passed to the apply loop: enough to keep it busy. */
 const MAX_COMMITTED_BYTES = 16 * 1024 * 1024;
-/** Limit of entries in flight to one follower. With a slow follower, they use memory on both sides. */
-const MAX_INFLIGHT_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
+/** Limit of entries in flight to one follower. With a slow follower, they wait in the leader's memory. */
+export const MAX_INFLIGHT_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
 
 /** The Raft data stored in the backend. */
 export interface AppliedPosition {
