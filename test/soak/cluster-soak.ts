@@ -258,7 +258,7 @@ export class ClusterSoak {
       return true;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      const what = `${kind} failed: ${error.details.replace(/\d[\d.]*/g, 'N')}`;
+      const what = `${kind} failed: ${error.details.replace(/(?<=Deadline exceeded).*/, '').replace(/\d[\d.]*/g, 'N')}`;
       add(site.failed, kind);
       for (const counts of [this.#refusals, this.#totals]) add(counts, what);
       await delay(PAUSE_AFTER_REFUSAL_MS);
