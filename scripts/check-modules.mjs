@@ -97,7 +97,7 @@ const MODULES = {
 /** The parts of the modules that make up a member, from the bottom up: each imports only those before it. */
 const ORDERS = {
   server: `options errors metrics member-marker kv state replication own-requests snapshots etcd-rollback
-    member-data member-snapshots peer-link version membership apply backup-source raft-node replica leases
+    member-data member-snapshots peer-link space version membership apply backup-source raft-node replica leases
     services server index`,
   recovery: 'directory restore migration backup salvage',
 };

@@ -139,6 +139,8 @@ function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer 
   const { explanation } = server.quota;
   if (explanation !== undefined && server.alarms.isRaised(AlarmType.noSpace))
     errors.push(explanation);
+  const ofDisks = server.raft.space.explanation;
+  if (ofDisks !== undefined) errors.push(ofDisks);
   return StatusResponse.encode({
     header: headers.message(server.store.revision),
     version: announcedVersion(server.cluster.version),

@@ -28,18 +28,14 @@ const PATIENCE_PER_MESSAGE_MS = 250;
 const PATIENCE_CHECK_MS = 1000;
 /**
  * An open snapshot keeps tables on disk that are deleted otherwise. So a client that has read nothing for this
- * long is disconnected, if the disk has less than {@link LOW_DISK_BYTES} free.
+ * long is disconnected, if the disk has no room to rewrite beside it.
  */
-const STALLED_MS = 60_000;
-/** Room for the next WAL files, and for a merge of LevelDB's tables. */
-const LOW_DISK_BYTES = 256e6;
+export const STALLED_MS = 60_000;
 
-/** The parts of a member that a snapshot needs: its state, the version of the storage format, and its disk. */
+/** The parts of a member that a snapshot needs: its state, and the version of the storage format. */
 export type SnapshotSource = {
   readonly backend: KvorumServer['backend'];
   readonly cluster: Pick<KvorumServer['cluster'], 'storageVersion'>;
-  readonly disk: Pick<KvorumServer['disk'], 'freeBytes'>;
-  readonly options: Pick<KvorumServer['options'], 'dataDir'>;
 };
 
 /** Maintenance.Snapshot: sends the database as a file, followed by its SHA-256. */
@@ -156,11 +152,11 @@ class SnapshotCall implements StreamReceiver {
   }
 
   async #endIfDiskIsLow(): Promise<void> {
-    const { disk, options } = this.#dependencies.server;
+    const { backend } = this.#dependencies.server;
     const messages = this.#messages;
-    // Not every file system reports its free space.
-    const freeBytes = await disk.freeBytes(options.dataDir).catch(() => Number.POSITIVE_INFINITY);
+    // A store that has ended ends its readers itself.
+    const roomBytes = await backend.space.roomFor('besideReader').catch(() => 0);
     const isStalled = messages === this.#messages && !this.#closed.signal.aborted;
-    if (isStalled && freeBytes < LOW_DISK_BYTES) this.#call.end(slowStreamError());
+    if (isStalled && roomBytes < 0) this.#call.end(slowStreamError());
   }
 }

@@ -28,6 +28,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server, configured),
+    room: () => server.raft.space.answer(),
     standing: (question) => server.standingAnswers.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),

@@ -64,7 +64,7 @@ export const CATALOG = {
   ),
   store_full: critical(
     'The store is full, and puts are refused (alarm NOSPACE)',
-    'Delete keys and compact, or raise the quota: docs/operations.md, "Alarms".',
+    'Delete keys and compact, or raise the quota, or enlarge the disk: docs/operations.md, "Alarms".',
     QUORUM_FIRST,
   ),
   store_damaged: critical(
@@ -78,7 +78,7 @@ export const CATALOG = {
   ),
   disk_full: critical(
     'The disk is almost full',
-    'Free space or enlarge the volume now: the member stops when a write fails.',
+    'Free space or enlarge the volume now: puts wait, or are refused with NOSPACE.',
   ),
   certificate_expired: critical('A certificate has expired', RENEW),
   witness_alone: critical(

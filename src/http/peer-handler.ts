@@ -17,6 +17,7 @@ import {
   questionOf,
   type ReplacementRequest,
   type ResizeRequest,
+  type RoomReport,
   STATE_PATH,
   STATE_PIECE_PATH,
   type Standing,
@@ -49,6 +50,7 @@ export interface PeerServices {
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
+  room(): RoomReport;
   standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
@@ -98,6 +100,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/members/hashkv': hashAnswerer(services, clusterId),
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
+    '/kvorum/room': kvorumAnswerer(() => JSON.stringify(services.room())),
     [STANDING_PATH]: standingAnswerer(services),
     '/kvorum/replace-member': replaceAnswerer(services),
     '/kvorum/resize': postAnswerer((body) =>

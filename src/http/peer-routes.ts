@@ -29,6 +29,7 @@ export const PEER_ROUTES = {
   '/kvorum/store-traits': 'anybody',
   '/kvorum/reachable-members': 'anybody',
   '/kvorum/standing': 'anybody',
+  '/kvorum/room': 'anybody',
   '/kvorum/check-state': 'anybody',
   '/raft': 'cluster',
   '/raft/snapshot': 'cluster',

@@ -204,6 +204,24 @@ export class MvccStore {
     return this.space.tree.rows.totals.olderVersions;
   }
 
+  /** Of all keys in the index. */
+  get meanKeyBytes(): number {
+    const { keyBytes, rows } = this.space.tree.rows.totals;
+    return keyBytes / Math.max(1, rows);
+  }
+
+  /** Whether a compaction or a rewrite is under way. */
+  get isFreeing(): boolean {
+    return this.compactor.isRunning || this.reclaimer?.isRunning === true;
+  }
+
+  /** Begins to free what the budget for disk space asks for. Returns false if that cannot begin now. */
+  freeSpace(): boolean {
+    if (!this.isReadable || this.isClosed || this.reclaimer?.isRunning !== false) return false;
+    this.reclaimer.check();
+    return true;
+  }
+
   /** Number of keys in `[start, end)` that exist now; O(log n). */
   countKeys(start: string, end: string): number {
     return countLive(this.space, keyRange(start, end));

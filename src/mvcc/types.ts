@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Histogram } from '../base/metrics.js';
 import type { Bucket, RecordRun, RecordVisitor, SpaceRegion } from '../storage/backend/index.js';
+import type { Work } from '../storage/space-budget.js';
 
 import type { RecordList } from './record-list.js';
 import type { Steps } from './slice.js';
@@ -93,10 +94,14 @@ export interface StoreSpace {
   /** The size of the list, and the size at which it should be shortened. */
   readonly listBytes: number;
   readonly listLimitBytes: number;
-  /** Whether a reader keeps the tables that are rewritten now. */
-  readonly isBeingRead: boolean;
-  /** Of the disk; infinite if that is unknown. */
-  freeBytes(): Promise<number>;
+  /** What the member waits for beyond the usual room. */
+  readonly wantedBytes: number;
+  /** Whether a reader keeps the present tables of a region on disk. */
+  isKept(region: SpaceRegion): boolean;
+  /** How much this work may write to the disk. */
+  roomFor(work: Work): Promise<number>;
+  /** Gives the newest records a region. */
+  writeTables(): Promise<void>;
   /** In ascending order. */
   regions(): Promise<SpaceRegion[]>;
   /** Frees the space of the removed records in a region; resolves to its size. It may be refused for lack of room. */

@@ -14,6 +14,7 @@ import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
 import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
+import { decodeRoomReport, type RoomReport } from './room-report.js';
 import { questionHeaders, type Standing, type StandingQuestion } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
@@ -140,6 +141,12 @@ export class ClusterQueries {
     return Promise.any(urls.map(ask)).catch((all: AggregateError) =>
       Promise.reject(all.errors[0] ?? all),
     );
+  }
+
+  /** Like {@link fact}. A leader that is asked this looks at the disks of all members. */
+  async room(urls: readonly string[]): Promise<RoomReport | undefined> {
+    const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, '/kvorum/room')));
+    return text === undefined ? undefined : decodeRoomReport(text);
   }
 
   /** Like {@link fact}, but in one request to a member of any version. */

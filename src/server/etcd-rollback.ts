@@ -37,13 +37,16 @@ export class EtcdRollback {
     this.#dependencies = dependencies;
   }
 
+  get isOpen(): boolean {
+    return this.#path !== undefined;
+  }
+
   /**
    * Whether the cluster must keep its version. The lowest version does not count: a cluster has it only until
    * all members have reported theirs.
    */
   pinsClusterVersion(clusterVersion: string | undefined): boolean {
-    const isOpen = this.#path !== undefined;
-    return isOpen && clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
+    return this.isOpen && clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
   }
 
   /** The WAL was truncated and now starts after etcd's database. */

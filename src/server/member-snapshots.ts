@@ -19,12 +19,15 @@ export interface MemberSnapshotsDependencies {
     RaftDriver,
     'awaitsSnapshot' | 'isMissingOnFollower' | 'reportedIndex' | 'resumeAppends'
   >;
+  readonly room: { readonly walAllowanceBytes: number; refusedBytes: number };
   readonly owner: SnapshotsOwner;
 }
 
 export interface SnapshotsOwner {
   /** Called in the step in which an installed state appears. */
   installed(snapshot: Snapshot): void;
+  /** Members that are short of room need the entries after this one. */
+  readonly neededIndex: number;
   /** The member must stop. */
   failed(error: Error): void;
 }
@@ -41,7 +44,7 @@ export class MemberSnapshots {
   #clusterVersion: string | undefined;
 
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
-    const { scope, clock, driver, owner } = dependencies;
+    const { scope, clock, driver, room, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
     const { log, state, snapshotter, staging, snapDirectory, disk, etcdRollback } = data;
     const { backend, cluster } = state;
@@ -58,7 +61,7 @@ export class MemberSnapshots {
     log.storage.evicted = this.diskLog;
     this.incoming = new IncomingSnapshots(
       { snapDirectory },
-      { staging, disk, clock, logger, driver },
+      { staging, disk, clock, logger, driver, room, space: backend.space },
     );
     this.#truncator = new LogTruncator(
       {
@@ -84,6 +87,8 @@ export class MemberSnapshots {
         // A backup fetches its entries only from time to time.
         isAwaited: (index) => Boolean(options.backupUrl) || driver.isMissingOnFollower(index),
         lowestHeldIndex: () => this.holds.lowest,
+        neededIndex: () => owner.neededIndex,
+        allowedBytes: () => room.walAllowanceBytes,
         storeBytes: () => backend.liveBytes,
         etcdRollback,
       },
@@ -148,6 +153,11 @@ export class MemberSnapshots {
   /** Truncates the log at `index`, the last applied entry, if it is time. */
   truncateIfDue(index: number, confState: ConfState): void {
     this.#truncator.truncateIfDue(index, confState);
+  }
+
+  /** See {@link LogTruncator.shrink}. */
+  shrinkLog(firstKept: number): boolean {
+    return this.#data.metrics.snapshotsBeingApplied > 0 || this.#truncator.shrink(firstKept);
   }
 
   /** Resolves when the WAL files are not in use. Close the scope first. */

@@ -1,3 +1,4 @@
+import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
 import type { Scope } from '../base/scope.js';
@@ -30,6 +31,10 @@ import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
 import { StoreMonitor } from './replication/store-monitor.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
+import { DiskRoom } from './space/disk-room.js';
+import { PeerRooms } from './space/peer-rooms.js';
+import { SpaceMonitor } from './space/space-monitor.js';
+import { WaitingWrites } from './space/waiting-writes.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a
@@ -59,8 +64,8 @@ export interface ReplicaOwner {
   installed(): void;
   /** This member is the leader and has applied all earlier entries. Called once per term. */
   becameLeader(): void;
-  /** An applied request has filled the backend. */
-  spaceExceeded(): void;
+  /** An applied request has filled the backend, or disks are full. Resolves when the alarm was applied or refused. */
+  spaceExceeded(): Promise<void>;
   /** The member must stop. */
   failed(error: Error): void;
 }
@@ -78,6 +83,8 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
   readonly logMonitor: LogMonitor;
+  readonly space: SpaceMonitor;
+  readonly #peerRooms: PeerRooms;
   readonly #options: ServerOptions;
   readonly #dependencies: ReplicaDependencies;
   readonly #data: MemberData;
@@ -114,7 +121,15 @@ export class Replica implements DriverOwner, ApplyObserver {
     const applied = appliedPosition(backend);
     const node = createRaftNode(options, log, applied, dependencies);
     const ids = new RequestIds(memberId, clock.unixMs());
-    const driver = new RaftDriver(options, { node, storage, wal, backend, clock, logger });
+    const room = new DiskRoom(
+      {
+        storeDirectory: layoutOf(options.dataDir).memberDirectory,
+        walDirectory: data.walDirectory,
+      },
+      { ...state, disk: data.disk, wal },
+    );
+    const driver = new RaftDriver(options, { node, storage, wal, backend, room, clock, logger });
+    const writes = new WaitingWrites(MAX_WAITING_BYTES, { ...state, clock, room, driver });
     this.ids = ids;
     this.driver = driver;
     this.#snapshots = new MemberSnapshots(options, data, {
@@ -122,6 +137,7 @@ export class Replica implements DriverOwner, ApplyObserver {
       scope,
       logger,
       driver,
+      room,
       owner: this,
     });
     this.#leaderLoss = new LeaderLoss(
@@ -133,7 +149,14 @@ export class Replica implements DriverOwner, ApplyObserver {
       { memberId, electionTimeoutMs },
       { clock, cluster, peers: this.peers },
     );
-    this.proposals = this.#createProposals();
+    this.proposals = this.#createProposals(writes);
+    const { peers, logHolds: holds } = this;
+    const parts = { ...dependencies, ...data, ...state, ...log, logger: this.#logger, driver };
+    this.#peerRooms = new PeerRooms(memberId, { ...parts, peers, holds });
+    this.space = new SpaceMonitor(
+      { memberId, electionTimeoutMs, maxWals: options.maxWals },
+      { ...parts, room, writes, owner, others: this.#peerRooms, snapshots: this.#snapshots },
+    );
     this.reads = new LinearizableReads(
       { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
       { scope, ids, driver, backend, store, metrics },
@@ -151,7 +174,7 @@ export class Replica implements DriverOwner, ApplyObserver {
       { clock: scope, logger: this.#logger, driver, cluster, metrics },
     );
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
-    driver.attach({ applier: this.#applyLoop, peers: this.peers, reads: this.reads, owner: this });
+    driver.attach({ applier: this.#applyLoop, peers, reads: this.reads, owner: this, writes });
   }
 
   #createPeerLink(): PeerLink {
@@ -187,7 +210,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     );
   }
 
-  #createProposals(): Proposals {
+  #createProposals(writes: WaitingWrites): Proposals {
     const { ids, driver, timeouts } = this;
     const { state, metrics } = this.#data;
     const { maxRequestBytes, prefersLeaseEnds } = this.#options;
@@ -200,7 +223,15 @@ export class Replica implements DriverOwner, ApplyObserver {
         prefersLeaseEnds,
         batchesInFlight: this.#options.batchesInFlight,
       },
-      { ids, scope: this.#dependencies.scope, driver, backend: state.backend, timeouts, metrics },
+      {
+        ids,
+        scope: this.#dependencies.scope,
+        driver,
+        backend: state.backend,
+        timeouts,
+        writes,
+        metrics,
+      },
     );
   }
 
@@ -234,6 +265,10 @@ export class Replica implements DriverOwner, ApplyObserver {
     return this.#snapshots.holds;
   }
 
+  get neededIndex(): number {
+    return this.#peerRooms.neededIndex((state) => state !== 'ample');
+  }
+
   get diskLog(): DiskLog {
     return this.#snapshots.diskLog;
   }
@@ -250,6 +285,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#snapshots.start();
     this.#useWitness();
     this.driver.start();
+    this.space.start();
     this.logMonitor.start();
     this.#storeMonitor.start();
     this.#heartbeatMonitor.start();
@@ -336,7 +372,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   }
 
   spaceExceeded(): void {
-    this.#owner.spaceExceeded();
+    void this.#owner.spaceExceeded();
   }
 
   /** The first entry of a term is applied. If this member is the leader, it has now taken over. */

@@ -256,7 +256,7 @@ export class KvorumServer {
     this.downgrades = new Downgrades(core);
 
     this.maintenance = new Maintenance({ ...core, logger: this.logger });
-    this.spaceAlarm = new SpaceAlarm(memberId, core);
+    this.spaceAlarm = new SpaceAlarm(memberId, { ...core, disks: this.raft.space });
     this.scrub = new Scrub(options.scrubIntervalMs ?? 0, core);
     const peerHashes = new PeerHashes({ localId }, core);
     const intervalMs = options.stateCheckIntervalMs ?? 0;
@@ -296,7 +296,7 @@ export class KvorumServer {
         this.#versions.check();
         if (this.#hasArrived) this.#witnessSwitch.start();
       },
-      spaceExceeded: () => void this.spaceAlarm.raise(),
+      spaceExceeded: () => this.spaceAlarm.raise(),
       failed: (error) => this.fail(error),
     };
   }

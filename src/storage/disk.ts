@@ -72,6 +72,8 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** The free space beyond that, which is reserved for root. */
   reservedBytes?(path: string): Promise<number>;
+  /** The size of that file system; 0 if it reports none. */
+  sizeBytes?(path: string): Promise<number>;
   /** The names of the entries in ascending order. */
   readDirectory(path: string): Promise<string[]>;
   /** Creates the directory with mode 0700; no error if it exists. `makeDirectory` creates a durable one. */
@@ -285,6 +287,10 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
   async reservedBytes(path) {
     const { bfree, bavail, bsize } = await statfs(path);
     return (bfree - bavail) * bsize;
+  },
+  async sizeBytes(path) {
+    const { blocks, bsize } = await statfs(path);
+    return blocks * bsize;
   },
   async readDirectory(path) {
     return (await readdir(path)).sort();

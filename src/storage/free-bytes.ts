@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Disk } from './disk.js';
+import { type DiskSpace, roomFor, type Work } from './space-budget.js';
 import { writeBlocks } from './write-blocks.js';
 
 const PROBE = 'free-space.probe';
@@ -7,12 +8,42 @@ const PROBE = 'free-space.probe';
 const PROBE_BYTES = 64 << 10;
 /** Of its reserve, ext4 keeps this much even from root. */
 const UNUSABLE_BYTES = 16 << 20;
+/** Work of unknown size asks for room in steps of this size. */
+export const ROOM_STEP_BYTES = 1 << 20;
+
+export async function spaceIn(disk: Disk, directory: string): Promise<DiskSpace> {
+  const freeBytes = await freeBytesIn(disk, directory);
+  const large = { freeBytes, sizeBytes: Infinity };
+  // Only the size of a tiny disk matters.
+  if (roomFor('besideReader', large) > 0) return large;
+  return { freeBytes, sizeBytes: (await disk.sizeBytes?.(directory).catch(() => 0)) || Infinity };
+}
+
+/** See {@link roomFor}. */
+export async function roomIn(disk: Disk, directory: string, work: Work): Promise<number> {
+  return roomFor(work, await spaceIn(disk, directory));
+}
+
+/** For files that grow. Await the result before each write; it rejects with `refusal` if that does not fit. */
+export function roomGuard(
+  room: () => Promise<number>,
+  refusal: () => Error,
+): (sizeBytes: number) => Promise<void> {
+  let allowedBytes = 0;
+  return async (sizeBytes) => {
+    if (sizeBytes > allowedBytes) {
+      allowedBytes = Math.min(sizeBytes + ROOM_STEP_BYTES, await room());
+      if (sizeBytes > allowedBytes) throw refusal();
+    }
+    allowedBytes -= sizeBytes;
+  };
+}
 
 /**
  * The free space in a directory; infinite if it is unknown. A report of 0 need not be true: some file systems of FUSE
  * never report more, and ext4 has a reserve for root. A write shows whether it is.
  */
-export async function freeBytesIn(disk: Disk, directory: string): Promise<number> {
+async function freeBytesIn(disk: Disk, directory: string): Promise<number> {
   // If the directory is gone or the disk is broken, the caller's next step reports that.
   const ask = (): Promise<number> =>
     disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);

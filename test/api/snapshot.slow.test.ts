@@ -10,6 +10,7 @@ import type { RpcError } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { SnapshotRequest, SnapshotResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend, BUCKET_NAMES } from '../../src/storage/backend/index.js';
+import { roomFor } from '../../src/storage/space-budget.js';
 import type { StreamCall, StreamMethod, StreamReceiver } from '../../src/transport/index.js';
 import { checkPages } from '../storage/bolt/page-census.js';
 import { type Content, lookUp, numberedPairs, readContent } from '../storage/bolt/support.js';
@@ -70,16 +71,8 @@ class RecordedCall extends EventEmitter implements StreamCall {
   }
 }
 
-function methodOf(
-  backend: Backend,
-  clock: Clock = systemClock,
-  room = { freeBytes: 1e12 },
-): StreamMethod {
-  const disk = { freeBytes: async () => room.freeBytes };
-  return snapshotMethod(
-    { backend, cluster: { storageVersion: VERSION }, disk, options: { dataDir: '' } },
-    clock,
-  );
+function methodOf(backend: Backend, clock: Clock = systemClock): StreamMethod {
+  return snapshotMethod({ backend, cluster: { storageVersion: VERSION } }, clock);
 }
 
 async function openBackend(test: TestContext, pairs: [Buffer, Buffer][] = []): Promise<Backend> {
@@ -222,8 +215,9 @@ describe('Maintenance.Snapshot', () => {
   it('waits for a client that has stopped reading only while the disk has room', async (test) => {
     const backend = await openBackend(test, numberedPairs(3000, 500));
     const clock = new ManualClock();
-    const room = { freeBytes: 1e9 };
-    const call = new RecordedCall(backend, methodOf(backend, clock, room));
+    const room = { freeBytes: 1e9, sizeBytes: 1e10 };
+    backend.space.roomFor = async (work) => roomFor(work, room);
+    const call = new RecordedCall(backend, methodOf(backend, clock));
     call.room = 1;
     call.receiver.message(SnapshotRequest.encode({}));
     await once(call, 'full');

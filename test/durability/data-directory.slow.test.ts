@@ -1,6 +1,5 @@
 /** Data directories that are damaged, incomplete, taken or full. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   mkdirSync,
@@ -12,19 +11,17 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
+import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
 import { defragmentFully } from '../support/defragment.js';
 import { Dice } from '../support/dice.js';
-import {
-  makeTemporaryDirectory,
-  removeDirectory,
-  temporaryDirectory,
-} from '../support/directories.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { seed } from '../support/seed.js';
 import { sampled } from '../support/size.js';
+import { mountedDirectory, remount } from '../support/tmpfs.js';
 import { dropOldLog } from './support/damage.js';
 import {
   backendDirectory,
@@ -275,7 +272,7 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
   });
 });
 
-describe(`a disk that fills up (seed ${seed})`, () => {
+describe(`a disk that another program fills at once (seed ${seed})`, () => {
   for (const [name, sizeMib] of [
     ['in the log', 30],
     ['in the backend or the log', 90],
@@ -298,7 +295,21 @@ async function fillUp(context: TestContext, sizeMib: number): Promise<void> {
   if (parent === undefined) return;
   const member = await memberOn(context, join(parent, 'data'));
   await member.start();
-  const acknowledged = await putUntilRefused(member, sizeMib);
+  const takeAll = (): void => {
+    const fill = () =>
+      writeFileSync(join(parent, 'other'), Buffer.alloc(sizeMib << 20), { flag: 'a' });
+    assert.throws(fill, /ENOSPC/);
+  };
+  const acknowledged = await putUntilRefused(member, sizeMib, takeAll);
+  // It may have noticed that in time for the puts. Other entries it always writes.
+  const other = new EtcdClient(member.clientAddress);
+  await assert.rejects(async () => {
+    for (let at = 0; at < 1000; at++) {
+      takeAll();
+      await other.call(Auth.methods.roleAdd, { name: `${at}`.padEnd(1000) });
+    }
+  });
+  other.close();
   await refusalOf(member);
   // Still full: it serves what it has, or refuses; it does not hang.
   await startOutcome(member);
@@ -320,13 +331,18 @@ const BIG_VALUE_BYTES = 100_000;
 const WRITERS = 4;
 
 /** Puts by several clients until none gets an answer any more; returns the acknowledged keys. */
-async function putUntilRefused(member: Member, sizeMib: number): Promise<string[]> {
+async function putUntilRefused(
+  member: Member,
+  sizeMib: number,
+  takeAll: () => void,
+): Promise<string[]> {
   const client = new EtcdClient(member.clientAddress);
   const acknowledged: string[] = [];
   let number = 0;
   const limit = (sizeMib * 2 ** 20 * 2) / BIG_VALUE_BYTES;
   const write = async (): Promise<void> => {
     while (number < limit) {
+      if (number === sizeMib) takeAll();
       const key = `big/${number++}`;
       try {
         await client.put(key, 'x'.repeat(BIG_VALUE_BYTES));
@@ -349,25 +365,4 @@ function unwritableDirectory(context: TestContext): string | undefined {
   const dir = temporaryDirectory(context);
   chmodSync(dir, 0o500);
   return dir;
-}
-
-/** A small file system of its own; undefined after the test was skipped where that is not allowed. */
-function mountedDirectory(context: TestContext, options: string): string | undefined {
-  const dir = makeTemporaryDirectory();
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', dir], { stdio: 'pipe' });
-  } catch (error) {
-    removeDirectory(dir);
-    context.skip(`mounting a tmpfs is not permitted here: ${String(error).split('\n')[0]}`);
-    return undefined;
-  }
-  context.after(() => {
-    execFileSync('umount', ['--lazy', dir], { stdio: 'pipe' });
-    removeDirectory(dir);
-  });
-  return dir;
-}
-
-function remount(dir: string, options: string): void {
-  execFileSync('mount', ['-o', `remount,${options}`, dir], { stdio: 'pipe' });
 }

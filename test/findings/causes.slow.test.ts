@@ -175,11 +175,13 @@ test('a disk is slow', async () => {
 test('a disk fills up, which is logged once', async () => {
   const { cluster, finds, logged } = await start(ONE);
   cluster.a.disk.freeBytes = 200e6;
-  assert.match(await finds(['disk_low']), /has 200 MB free, and should have 256 MB/);
+  assert.match(await finds(['disk_low']), /has 200 MB free, and should have 268 MB/);
   await cluster.run(20_000);
   assert.equal(logged.length, 1);
-  cluster.a.disk.freeBytes = 10e6;
+  cluster.a.disk.freeBytes = 55e6;
   await finds(['disk_full']);
+  cluster.a.disk.freeBytes = 10e6;
+  await finds(['store_full', 'disk_full']);
   cluster.a.disk.freeBytes = 1e9;
   await finds([]);
 });

@@ -72,7 +72,7 @@ test('on a tight volume, dead records are freed long before they take three tent
   const { volume, backend, directory, write, compact } = await createSubject(context, options);
   await write(upTo(300));
   await write(upTo(300).filter((key) => key % 8 === 0));
-  volume.freeBytes = 64 << 20;
+  volume.freeBytes = 52 << 20;
   await compact();
   await until(() => usedBytesOf(directory) < backend.liveBytes + (2 << 20));
 });
@@ -85,7 +85,7 @@ test('they are also freed when the volume fills without a compaction', async (co
   await compact();
   await until(() => freeMetadata.mock.callCount() > 0);
   assert.equal(store.upkeepCounts.reclaimedBytes, 0);
-  volume.freeBytes = 100 << 20;
+  volume.freeBytes = 57 << 20;
   const regions = context.mock.method(backend.space, 'regions');
   while (regions.mock.callCount() === 0) await write([0], '1');
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
@@ -126,13 +126,25 @@ test('on a tight volume, tables that a snapshot keeps are rewritten only after i
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
 });
 
+test('tables that are newer than the snapshot are rewritten beside it', async (context) => {
+  const { volume, backend, store, write, compact } = await createSubject(context);
+  await write(upTo(100));
+  const frozen = await backend.freeze();
+  await write(upTo(300).map((at) => 100 + (at % 10)));
+  volume.freeBytes = 60 << 20;
+  await compact();
+  await until(() => store.upkeepCounts.reclaimedBytes > 15e6 && volume.freeBytes > 74 << 20);
+  await frozen.close();
+});
+
 test('a defragmentation goes on beside a reader while there is room, and otherwise waits for it', async (context) => {
   const { volume, backend, write } = await createSubject(context);
   await write(upTo(100));
   const frozen = await backend.freeze();
-  volume.freeBytes = 200 << 20;
+  volume.freeBytes = 270 << 20;
   await backend.defragment();
-  volume.freeBytes = 64 << 20;
+  // Enough to begin, but not to end.
+  volume.freeBytes = 264 << 20;
   let pauses = 0;
   const clock = {
     ...systemClock,

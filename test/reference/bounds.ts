@@ -30,6 +30,7 @@ import * as incoming from '../../src/server/snapshots/incoming-snapshots.js';
 import * as logHolds from '../../src/server/snapshots/log-holds.js';
 import * as outgoing from '../../src/server/snapshots/outgoing-snapshots.js';
 import * as donor from '../../src/server/snapshots/state-donor.js';
+import * as peerRooms from '../../src/server/space/peer-rooms.js';
 import * as quota from '../../src/server/state/quota.js';
 import * as backend from '../../src/storage/backend/backend.js';
 import * as database from '../../src/storage/backend/database.js';
@@ -41,6 +42,7 @@ import * as openStore from '../../src/storage/backend/open-store.js';
 import * as revisionBatch from '../../src/storage/backend/revision-batch.js';
 import * as space from '../../src/storage/backend/space.js';
 import * as tableGroups from '../../src/storage/backend/table-groups.js';
+import { LEAVES_FREE_BYTES, type Work } from '../../src/storage/space-budget.js';
 import * as wal from '../../src/storage/wal/wal.js';
 import { count, flag, size, time } from './limits.js';
 import { type Parts, table } from './page.js';
@@ -77,7 +79,9 @@ type Bound = readonly [what: string, bound: string, enforcedBy: string, quota: s
 export async function boundsFromCode(): Promise<Parts> {
   const small = await loadInSmallContainer();
   const head = ['what grows', 'bound', 'enforced by', 'quota'];
+  const budget = Object.entries(WORK).map(([work, text]) => [text, leaves(work as Work)]);
   return {
+    budget: table(['work', 'must leave free'], budget),
     'bounds: databases': table(head, databaseBounds(small)),
     'bounds: log': table(head, logBounds(small)),
     'bounds: index': table(head, indexBounds(small)),
@@ -85,12 +89,25 @@ export async function boundsFromCode(): Promise<Parts> {
   };
 }
 
+const leaves = (work: Work): string => size(LEAVES_FREE_BYTES[work]);
+
+const WORK: Record<Work, string> = {
+  rescue: 'the alarm, a truncation that frees WAL files, a cut at a start',
+  table: 'a rewrite whose size was counted exactly',
+  deletion: 'a deletion, a received snapshot',
+  rewrite: 'any other rewrite, a reopening',
+  catchUp: 'the puts that a full follower takes to reach a later compaction',
+  put: 'a put or a new lease, when it begins',
+  optional: 'what is optional: dead revisions, old WAL, a checkpoint, the copy of a torn WAL file',
+  besideReader: 'rewriting tables that a reader keeps, at the end of all that work',
+};
+
 const databaseBounds = (small: Small): Bound[] => [
   ['live revisions', 'the quota', '`Quota`', 'disk'],
   [
     'dead revisions in tables',
-    `${reclaimer.TOLERATED_SHARE} times the live ones, and no more than is free beyond 128 MiB; plus ${size(mvcc.withDefaults({}).toleratedDeadBytes)}`,
-    '`SpaceReclaimer`',
+    `${reclaimer.TOLERATED_SHARE} times the live ones plus ${size(mvcc.withDefaults({}).toleratedDeadBytes)}, and no more than is free beyond ${leaves('optional')}`,
+    '`SpaceReclaimer`. Quicker writers exceed that, until the budget makes them wait',
     'plan',
   ],
   [
@@ -142,19 +159,14 @@ const databaseBounds = (small: Small): Bound[] => [
     'plan',
   ],
   ['`*.log.broken`', 'those of one power failure', '`repairLogs`', 'plan'],
-  [
-    'old tables that a reader keeps',
-    'the size of the store for each reader',
-    'below 128 MiB of free space, only regions that are nine tenths dead are rewritten meanwhile',
-    'plan',
-  ],
+  ['old tables that a reader keeps', 'the size of the store for each reader', 'the budget', 'plan'],
 ];
 
 const logBounds = (small: Small): Bound[] => [
   [
     'WAL files',
-    `${flag('max-wals')} of ${wal.SEGMENT_SIZE_BYTES / 1e6} MB (\`--max-wals\`; 0 keeps all), or those that are still needed`,
-    '`LogTruncator` deletes the others after each truncation',
+    `${flag('max-wals')} of ${wal.SEGMENT_SIZE_BYTES / 1e6} MB (\`--max-wals\`; 0 keeps all), or those that are still needed; no more than is free beyond ${leaves('optional')}`,
+    '`LogTruncator` deletes the others after each truncation; `SpaceMonitor`',
     'plan',
   ],
   [
@@ -165,14 +177,14 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL for a lagging member',
-    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot`,
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of room: what the budget allows, until it stands still for ${time(peerRooms.WAL_PATIENCE_MS)}`,
     '`LogTruncator`',
     'plan',
   ],
   [
     'WAL for the receiver of a snapshot',
-    `${minutes(logHolds.MAX_HOLD_MS) / 60} hours, and half of the room on its disk; 5 files if the disk reports no size`,
-    '`LogHolds`, `Wal.affordableBytes`',
+    `${minutes(logHolds.MAX_HOLD_MS) / 60} hours, and what the budget allows; \`--max-wals\` if the disk reports no size`,
+    '`LogHolds`, `LogTruncator`',
     'plan',
   ],
   [
@@ -205,12 +217,7 @@ const logBounds = (small: Small): Bound[] => [
     '`LogTruncator`, `DiskLog`',
     'reserve',
   ],
-  [
-    '`wal/*.wal.broken`',
-    'one segment; none if less than 64 MiB would stay free',
-    '`repairWal`',
-    'plan',
-  ],
+  ['`wal/*.wal.broken`', 'one segment, if the budget allows', '`repairWal`', 'plan'],
   [
     '`snap/*.snap`, `snap/*.snap.db`',
     `${flag('max-snapshots')} of each (\`--max-snapshots\`)`,
@@ -247,7 +254,7 @@ const indexBounds = (small: Small): Bound[] => [
   ],
   [
     '`index.checkpoint`',
-    'one, and one being written; none in the last 64 MiB of the disk. A stale one goes at once, a half-written one at the start',
+    'one, and one being written, if the budget allows. A stale one goes at once, a half-written one at the start',
     '`CheckpointFile`, `Checkpointer`',
     'plan',
   ],
@@ -299,7 +306,7 @@ const readerBounds = (small: Small): Bound[] => [
   ],
   [
     'tables kept for `snapshot save`',
-    `${snapshot.MAX_OPEN} states. A client that reads nothing is ended after ${time(snapshot.PATIENCE_MS)} if others wait, and after a minute if less than 256 MB are free`,
+    `${snapshot.MAX_OPEN} states. A client that reads nothing is ended after ${time(snapshot.PATIENCE_MS)} if others wait, and after ${time(snapshot.STALLED_MS)} if less than ${leaves('besideReader')} are free`,
     '`api/snapshot.ts`',
     'plan',
   ],

@@ -676,6 +676,7 @@ describe('Lease requests between members', () => {
       },
       {
         raft: () => false,
+        room: () => assert.fail(),
         donor: { offer: () => assert.fail(), piece: () => assert.fail() },
         standing: () => assert.fail(),
         checkState: () => assert.fail(),

@@ -34,6 +34,7 @@ function createFullMember(raisedBy = 1n) {
     driver: { isLeader: true },
     peers: { activeSinceMs: () => (state.isReachable ? 0 : undefined) },
     quota,
+    disks: { lacksQuorum: false },
     requests: {
       raiseAlarm: async () => {},
       endAlarm: async () => {

@@ -22,7 +22,9 @@ export class SimDisk extends FileTree {
   readonly #loadMs: number;
   /** How long a write or sync takes at most, in ms. */
   slownessMs = 1;
+  /** What other programs leave. */
   freeBytes = 1e12;
+  sizeBytes = Infinity;
   /** Writes and syncs do not come back before this is over. */
   #hangs: Promise<void> | undefined;
   #unhang: () => void = () => {};
@@ -53,9 +55,16 @@ export class SimDisk extends FileTree {
     return this.#dice.chance(70);
   }
 
+  get reportedFreeBytes(): number {
+    return Math.min(
+      this.freeBytes,
+      this.sizeBytes < Infinity ? this.sizeBytes - this.root.takenBytes : Infinity,
+    );
+  }
+
   /** What a database is told when it asks. Other programs take space, and give it back. */
   freeBytesNow(): number {
-    return Math.min(this.freeBytes, this.#dice.pick([100 << 20, Infinity, Infinity]) ?? 0);
+    return Math.min(this.reportedFreeBytes, this.#dice.pick([56 << 20, Infinity, Infinity]) ?? 0);
   }
 
   /** Whether a database finds its manifest too long this time. */
@@ -84,6 +93,7 @@ export class SimDisk extends FileTree {
     this.unhang();
     this.#strike = undefined;
     this.slownessMs = 1;
+    this.freeBytes = 1e12;
     this.nextError = undefined;
     this.isOutOfHandles = false;
     this.isUnreadable = false;
@@ -194,7 +204,11 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
   }
 
   async freeBytes(): Promise<number> {
-    return this.#disk.freeBytes;
+    return this.#disk.reportedFreeBytes;
+  }
+
+  async sizeBytes(): Promise<number> {
+    return this.#disk.sizeBytes;
   }
 
   async syncDirectory(path: string): Promise<void> {

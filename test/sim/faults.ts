@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
+import { FULL_AFTER_MS } from '../../src/server/space/space-monitor.js';
+import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
 import type { Dice } from '../support/dice.js';
 import { SimClient } from './client.js';
 import { DAMAGE_FAULTS } from './damage-faults.js';
@@ -347,13 +349,21 @@ const FAULTS = {
       endSoon(machine, simulation, dice);
     },
   },
-  'its disk has no room for a rewrite': {
-    weight: 2,
-    strike({ disk }, simulation, dice) {
-      disk.freeBytes = 1000;
-      later(simulation, dice, () => {
-        disk.freeBytes = 1e12;
-      });
+  'its disk is short of room': {
+    weight: 4,
+    strike(machine, simulation, dice) {
+      const others = dice.chance(50) ? simulation.machines.filter(() => dice.chance(70)) : [];
+      for (const { disk } of [machine, ...others]) {
+        // Just enough for a little of some kind of work.
+        const leftBytes = dice.pick([0, ...Object.values(LEAVES_FREE_BYTES)]) ?? 0;
+        disk.freeBytes = leftBytes + dice.between(1, 4000);
+        const giveBack = (): void => {
+          disk.freeBytes = 1e12;
+        };
+        simulation.scheduler.after(dice.between(0, 4 * FULL_AFTER_MS), () =>
+          later(simulation, dice, giveBack),
+        );
+      }
     },
   },
   'the past is compacted': {

@@ -25,6 +25,11 @@ export class SimFile {
     return this.#sizeBytes;
   }
 
+  /** Holes take no space. */
+  get takenBytes(): number {
+    return this.#pages.size * PAGE_BYTES;
+  }
+
   write(bytes: Uint8Array, position: number): void {
     this.#eachPage(position, bytes.length, (page, from, to, offset) => {
       const known = this.#pages.get(page);
@@ -170,6 +175,13 @@ export class SimDirectory {
   #entries = new Map<string, Node>();
   /** What a loss of power may leave: every state since the last sync. */
   #unsynced: Map<string, Node>[] = [];
+
+  get takenBytes(): number {
+    return [...this.#entries.values()].reduce(
+      (sum, node) => sum + node.takenBytes,
+      this.records?.sizeBytes ?? 0,
+    );
+  }
 
   get names(): string[] {
     return [...this.#entries.keys()].sort();

@@ -75,7 +75,7 @@ export class Compactor {
   private readonly dependencies: CompactorDependencies;
   private readonly jobs: Job[] = [];
   private running: Promise<void> = Promise.resolve();
-  private isRunning = false;
+  isRunning = false;
   private isStopped = false;
   /** The store has records that the index has dropped, or may have. Only a sweep finds them. */
   private hasLeftovers = false;

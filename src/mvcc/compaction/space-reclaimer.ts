@@ -3,6 +3,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, Scope } from '../../base/scope.js';
 import { byListShare, hadRoom, type SpaceRegion } from '../../storage/backend/index.js';
+import { allowanceOf } from '../../storage/space-budget.js';
 import type { KeySpace } from '../key-space.js';
 import type { StoreSpace } from '../types.js';
 import { type CountedRegion, subtractLive, uncounted } from './dead-bytes.js';
@@ -15,14 +16,10 @@ const MIN_DEAD_SHARE = 0.2;
 const LEAST_DEAD_SHARE = 0.01;
 /** Such a region frees more than its rewrite costs, so it is rewritten also below the limit. */
 const CHEAP_DEAD_SHARE = 0.5;
-/** The rewrite of such a region takes next to no space, even if its old tables must stay. */
-const EMPTY_DEAD_SHARE = 0.9;
-/** Dead records must leave this much free: for a rewrite, and for the next segment of the WAL. */
-const RESERVE_BYTES = 128 << 20;
 /** Without compactions, the tables are looked at this often while clients write. */
 const CHECK_INTERVAL_MS = 60_000;
-/** The free space is looked at this often while clients write, and the tables when it has shrunk by so much. */
-const FREE_SPACE = { intervalMs: 250, stepBytes: 8 << 20 };
+/** And the room this often. */
+const LOOK_INTERVAL_MS = 250;
 const RETRIES = { firstMs: 1000, longestMs: CHECK_INTERVAL_MS };
 
 export interface SpaceReclaimerDependencies {
@@ -37,7 +34,7 @@ export interface SpaceReclaimerDependencies {
  * later that happens, the more of a table is dead, and the less has to be written. So it waits for one of three limits:
  *
  * - The dead records take three tenths of the live ones.
- * - They take more than is free beyond a reserve.
+ * - They take more than the budget allows them.
  * - Their list in memory has reached its limit. Tiny records can do that long before the others.
  *
  * Then it rewrites the regions that gain most, and rests as long as each one took unless the need is urgent. A region
@@ -48,8 +45,8 @@ export class SpaceReclaimer {
   readonly #dependencies: SpaceReclaimerDependencies;
   #checkedMs = 0;
   #lookedMs = 0;
-  /** The dead records may reach their limit when less than this is free. */
-  #checkBelowFreeBytes = 0;
+  /** The dead records may reach their limit when there is less room than this. */
+  #checkBelowRoomBytes = -Infinity;
   #running: Promise<void> | undefined;
   #isWanted = false;
   /** In this pass. */
@@ -62,14 +59,18 @@ export class SpaceReclaimer {
   /** For metrics. */
   reclaimedBytes = 0;
 
-  /** Dead records may take `toleratedBytes` beyond the limits on disk. */
+  /** Dead records may take `toleratedBytes` beyond their share of the live ones. */
   constructor(toleratedBytes: number, dependencies: SpaceReclaimerDependencies) {
     this.#toleratedBytes = toleratedBytes;
     this.#dependencies = dependencies;
     this.#scope = new Scope(dependencies.clock);
   }
 
-  /** Call it when records have been removed. */
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** Call it when records have been removed, or room is needed. */
   check(): void {
     this.#isWanted = true;
     this.#checkedMs = this.#dependencies.clock.nowMs();
@@ -79,7 +80,7 @@ export class SpaceReclaimer {
   /** Call it for each new revision. */
   written(): void {
     const nowMs = this.#dependencies.clock.nowMs();
-    if (nowMs - this.#lookedMs < FREE_SPACE.intervalMs) return;
+    if (nowMs - this.#lookedMs < LOOK_INTERVAL_MS) return;
     this.#lookedMs = nowMs;
     if (nowMs - this.#checkedMs >= CHECK_INTERVAL_MS) this.check();
     // A store that fails reports that itself.
@@ -87,8 +88,8 @@ export class SpaceReclaimer {
   }
 
   async #checkIfFilling(scope: Scope): Promise<void> {
-    const freeBytes = await this.#dependencies.store.freeBytes();
-    if (freeBytes < this.#checkBelowFreeBytes && !scope.isClosed) this.check();
+    const roomBytes = await this.#dependencies.store.roomFor('optional');
+    if (roomBytes < this.#checkBelowRoomBytes && !scope.isClosed) this.check();
   }
 
   /** Resolves when nothing is being rewritten. A later {@link check} starts again. */
@@ -130,7 +131,7 @@ export class SpaceReclaimer {
     if (!(await hadRoom(store.freeMetadata()))) this.#hasLeftWork = true;
     if (this.#hasLeftWork && this.#incompletePasses === 1) {
       logger.warn(
-        'too little free disk space to free more: 64 MiB are needed, and more while a snapshot is read',
+        'too little free disk space to free more, or a snapshot that is being read keeps it',
       );
     }
     if (this.#freedBytes === 0) return;
@@ -139,18 +140,16 @@ export class SpaceReclaimer {
 
   async #keepDiskLimits(): Promise<void> {
     const { space, store } = this.#dependencies;
+    const roomBytes = (await store.roomFor('optional')) - store.wantedBytes;
+    if (roomBytes <= 0) await store.writeTables();
     const regions = (await store.regions()).map(uncounted);
-    const freeBytes = await store.freeBytes();
     const deadBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -store.liveBytes);
-    this.#checkBelowFreeBytes = Math.min(
-      deadBytes + RESERVE_BYTES,
-      freeBytes - FREE_SPACE.stepBytes,
-    );
-    // What is freed counts twice here: it is not dead any more, and it is free.
-    const crowdingBytes = (deadBytes - (freeBytes - RESERVE_BYTES)) / 2;
-    const overShareBytes = deadBytes - store.liveBytes * TOLERATED_SHARE;
-    let excessBytes =
-      Math.min(deadBytes, Math.max(crowdingBytes, overShareBytes)) - this.#toleratedBytes;
+    // If they are over their allowance already, not before half of the room has gone.
+    const halfBytes = roomBytes > 0 ? roomBytes / 2 : -Infinity;
+    this.#checkBelowRoomBytes = roomBytes > deadBytes ? deadBytes : halfBytes;
+    const crowdingBytes = deadBytes - allowanceOf(deadBytes, roomBytes);
+    const overShareBytes = deadBytes - store.liveBytes * TOLERATED_SHARE - this.#toleratedBytes;
+    let excessBytes = Math.max(crowdingBytes, overShareBytes);
     if (excessBytes <= 0) return;
     await subtractLive(regions, space, this.#scope);
     for (const region of regions.toSorted((a, b) => deadShareOf(b) - deadShareOf(a))) {
@@ -159,8 +158,10 @@ export class SpaceReclaimer {
       // A later compaction may have left cheaper work.
       const isOutdated = this.#isWanted && this.#freedBytes > 0;
       if (share < CHEAP_DEAD_SHARE && (excessBytes <= 0 || isOutdated)) break;
-      if (share < MIN_DEAD_SHARE && !isWorthwhile(region, freeBytes + this.#freedBytes)) continue;
-      if (await this.#rewrite(region, share >= EMPTY_DEAD_SHARE)) excessBytes -= region.deadBytes;
+      if (share < MIN_DEAD_SHARE && !(crowdingBytes > 0 && isSurelyDead(region))) continue;
+      // What it takes to free the rest of the excess at this rate.
+      const leftBytes = (Math.max(excessBytes, region.deadBytes) * (1 - share)) / share;
+      if (await this.#rewrite(region, leftBytes)) excessBytes -= region.deadBytes;
     }
   }
 
@@ -170,17 +171,16 @@ export class SpaceReclaimer {
     if (this.#scope.isClosed || store.listBytes <= store.listLimitBytes) return;
     for (const region of byListShare(await store.regions())) {
       if (this.#scope.isClosed || store.listBytes <= store.listLimitBytes / 2) break;
-      await this.#rewrite(region, false);
+      await this.#rewrite(region, region.diskBytes);
     }
   }
 
-  /** Resolves to false if the region is left for later. */
-  async #rewrite(region: SpaceRegion, isNearlyEmpty: boolean): Promise<boolean> {
+  /** Resolves to false if the region is left for later. Beside a reader, the work must fit to its end: `leftBytes`. */
+  async #rewrite(region: SpaceRegion, leftBytes: number): Promise<boolean> {
     const { store, clock } = this.#dependencies;
     const startMs = clock.nowMs();
-    const isTight = (await store.freeBytes()) < RESERVE_BYTES;
-    // A reader keeps the old tables, so the rewrite would only take space.
-    const wouldCrowd = isTight && store.isBeingRead && !isNearlyEmpty;
+    const roomBytes = await store.roomFor('besideReader');
+    const wouldCrowd = store.isKept(region) && roomBytes < leftBytes;
     const rewrite = async (): Promise<void> => {
       this.#freedBytes += await store.rewrite(region);
     };
@@ -188,7 +188,7 @@ export class SpaceReclaimer {
       this.#hasLeftWork = true;
       return false;
     }
-    const isUrgent = isTight || store.listBytes > 2 * store.listLimitBytes;
+    const isUrgent = roomBytes < 0 || store.listBytes > 2 * store.listLimitBytes;
     if (!isUrgent) await this.#scope.sleep(clock.nowMs() - startMs);
     return true;
   }
@@ -197,12 +197,7 @@ export class SpaceReclaimer {
 const deadShareOf = ({ deadBytes, usedBytes }: CountedRegion): number =>
   Math.max(0, deadBytes) / Math.max(1, usedBytes);
 
-/**
- * The less is free, the smaller the share that is worth a rewrite. A small share may be an error of the count, so the
- * tables must show that something is dead.
- */
-function isWorthwhile(region: CountedRegion, freeBytes: number): boolean {
-  const share = (MIN_DEAD_SHARE * (freeBytes - RESERVE_BYTES / 2)) / RESERVE_BYTES;
-  const hasDead = region.listBytes > 0 || region.hasOverlap;
-  return hasDead && deadShareOf(region) >= Math.max(LEAST_DEAD_SHARE, share);
+/** A small share may be an error of the count, so the tables must show that something is dead. */
+function isSurelyDead(region: CountedRegion): boolean {
+  return (region.listBytes > 0 || region.hasOverlap) && deadShareOf(region) >= LEAST_DEAD_SHARE;
 }

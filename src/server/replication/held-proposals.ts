@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js';
 import { type Message, NO_NODE, ProposalDroppedError } from '../../raft/index.js';
 
 /** Members that forward a proposal give up after 7 s or more. It must not be applied after that. */
-const MAX_HELD_MS = 5000;
+export const MAX_HELD_MS = 5000;
 const MAX_HELD_BYTES = 64 * 1024 * 1024;
 const MAX_HELD = 10_000;
 

@@ -15,6 +15,7 @@ import { encodeInBothForms, type KindWithLegacyForm } from './legacy-entries.js'
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';
+import type { Write, WriteRoom } from './write-room.js';
 
 /** Called once with the result of a request, or with the error. */
 export type ProposalCallback = (error: Error | null, result: ApplyResult | undefined) => void;
@@ -26,7 +27,7 @@ export const MAX_UNAPPLIED_ENTRIES = 5000;
  */
 const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
-const MAX_BATCH_BYTES = 16 * 1024 * 1024;
+export const MAX_BATCH_BYTES = 16 * 1024 * 1024;
 /** A busy leader spreads its waiting requests over about this many batches. */
 export const BATCHES_IN_FLIGHT = 8;
 /** How long a batch may grow for that. After a burst, no further request may come. */
@@ -59,6 +60,7 @@ export interface ProposalDependencies {
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
+  readonly writes?: WriteRoom;
   readonly metrics?: Pick<MemberMetrics, 'failedProposals' | 'requests'>;
 }
 
@@ -213,7 +215,7 @@ export class Proposals {
       // Remove the batch first, because Raft may call this method again.
       this.#gathered = gathered.slice(batch.length);
       try {
-        this.#dependencies.driver.propose(batch);
+        this.#proposeOrOffer(batch, (_, at) => this.#writeOf(gathered[at] as PendingRequest));
       } catch (error) {
         if (error instanceof RaftInvariantError) throw error;
         const dropped = gathered.slice(0, batch.length);
@@ -225,6 +227,21 @@ export class Proposals {
         for (const pending of dropped) this.#fail(pending, dropReason(error));
       }
     }
+  }
+
+  #proposeOrOffer(
+    entries: readonly Uint8Array[],
+    writeOf: (entry: Uint8Array, at: number) => Write,
+  ): void {
+    const { driver, writes } = this.#dependencies;
+    if (writes === undefined) driver.propose(entries);
+    else if (!writes.ifRoom(entries, () => driver.propose(entries)))
+      writes.offer(entries.map(writeOf));
+  }
+
+  #writeOf(pending: PendingRequest): Write {
+    const untilMs = pending.startMs + this.#options.timeoutMs;
+    return { entry: pending.entry, untilMs, refuse: (error) => this.#fail(pending, error) };
   }
 
   /**
@@ -261,7 +278,7 @@ export class Proposals {
     const { scope, driver } = this.#dependencies;
     if (scope.isClosed || !driver.isLeader || entries.length === 0) return;
     try {
-      driver.propose(entries);
+      this.#proposeOrOffer(entries, (entry) => ({ entry, untilMs: -Infinity }));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
     }

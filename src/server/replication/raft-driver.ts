@@ -7,6 +7,7 @@ import {
   APPEND_THREAD,
   APPLY_THREAD,
   type Entry,
+  EntryType,
   LocalMessageError,
   type MemoryStorage,
   type Message,
@@ -30,8 +31,9 @@ import {
 } from './append-gate.js';
 import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
-import { HeldProposals } from './held-proposals.js';
+import { HeldProposals, MAX_HELD_MS } from './held-proposals.js';
 import { UnappliedBytes } from './unapplied-bytes.js';
+import type { WriteRoom } from './write-room.js';
 
 export interface RaftDriverOptions extends AppendGateOptions {
   readonly tickMs: number;
@@ -54,6 +56,8 @@ export interface DriverOutlets {
   readonly peers: AppendStreams & { send(messages: readonly Message[]): void };
   readonly reads: { readStates(states: readonly ReadState[]): void };
   readonly owner: DriverOwner;
+  /** Asked before a leader takes the proposals of other members. */
+  readonly writes?: WriteRoom;
 }
 
 export interface RaftDriverDependencies {
@@ -233,6 +237,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #receiveOne(message: Message): void {
     try {
       if (message.type === MessageType.append) this.#gate.receive(message);
+      else if (message.type === MessageType.propose) this.#stepProposal(message);
       else this.#node.step(message);
     } catch (error) {
       if (error instanceof ProposalDroppedError) {
@@ -245,6 +250,18 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     }
   }
 
+  #stepProposal(message: Message): void {
+    const { writes } = this.outlets;
+    const step = (): void => this.#node.step(message);
+    const areRequests = message.entries.every(({ type }) => type === EntryType.normal);
+    const entries = message.entries.map(({ data }) => data);
+    if (writes === undefined || !this.isLeader || !areRequests) step();
+    else if (!writes.ifRoom(entries, step)) {
+      const untilMs = this.#clock.nowMs() + MAX_HELD_MS;
+      writes.offer(entries.map((entry) => ({ entry, untilMs })));
+    }
+  }
+
   /**
    * Retries proposals of other members that were dropped. Now this member may accept them or forward them to
    * the next leader.
@@ -252,7 +269,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #retryHeldProposals(): void {
     if (this.#isStopped || this.#held.isEmpty) return;
     try {
-      this.#held.retry((message) => this.#node.step(message));
+      this.#held.retry((message) => this.#stepProposal(message));
     } catch (error) {
       this.fail(error);
     }

@@ -10,7 +10,7 @@ import type { RaftDriver } from './raft-driver.js';
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
 const MIN_HUNG_MS = 5000;
 /** Each transfer blocks writes for one election timeout if the successor does not take over. */
-const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
+export const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
 
 export interface StoreMonitorDependencies {
   readonly clock: Clock;

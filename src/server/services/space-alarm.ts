@@ -27,6 +27,7 @@ export interface SpaceAlarmDependencies {
   readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly quota: Quota;
+  readonly disks: { readonly lacksQuorum: boolean };
   readonly requests: Pick<OwnRequests, 'raiseAlarm' | 'endAlarm'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -76,7 +77,7 @@ export class SpaceAlarm {
     this.#mayBeOwn = this.#isRaised || hasRequested;
   }
 
-  /** The store is full. Resolves when the alarm was applied or refused. */
+  /** The store or the disks are full. Resolves when the alarm was applied or refused. */
   async raise(): Promise<void> {
     const { alarms, requests, quota, clock, logger } = this.#dependencies;
     this.#mayBeOwn = true;
@@ -138,7 +139,8 @@ export class SpaceAlarm {
   }
 
   get #hasEnoughRoom(): boolean {
-    return this.#dependencies.quota.usedShare < ENOUGH_ROOM_SHARE;
+    const { quota, disks } = this.#dependencies;
+    return quota.usedShare < ENOUGH_ROOM_SHARE && !disks.lacksQuorum;
   }
 
   async #check(): Promise<void> {

@@ -1,8 +1,9 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { type Disk, type DiskFile, promised } from '../../storage/disk.js';
+import { roomGuard, roomIn } from '../../storage/free-bytes.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { convertDatabase, type ExpectedPosition } from './convert.js';
 import { SnapshotRefusedError } from './errors.js';
@@ -32,6 +33,9 @@ export interface IncomingSnapshotDependencies {
   readonly logger: Logger;
   /** Knows which snapshots Raft has accepted that are not installed yet. */
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot'>;
+  /** Is told when a snapshot does not fit, so that the member frees what it can. */
+  readonly room?: { refusedBytes: number };
+  readonly space?: { readonly rewritingBytes: number };
   readonly step?: (name: IncomingStep) => void;
 }
 
@@ -129,15 +133,16 @@ export class IncomingSnapshots {
 
   async #save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
     const { index } = expected;
-    const { staging, disk, clock, logger, step = () => {} } = this.#dependencies;
+    const { staging, disk, clock, logger, room, step = () => {} } = this.#dependencies;
     const { signal } = this.#stopping;
     const bodyPath = join(this.#options.snapDirectory, `tmp-${index.toString(16)}.snap.db`);
     await this.#makeRoom(index);
     try {
+      const takeRoom = this.#roomGuard();
       const startMs = clock.nowMs();
-      const { areFiles, body } = await sniffFiles(this.#limited(database));
+      const { areFiles, body } = await sniffFiles(this.#limited(database, takeRoom));
       const part = staging.partPath(index);
-      const tools = { disk, clock, logger, signal };
+      const tools = { disk, clock, logger, signal, takeRoom };
       if (areFiles) await stageFiles(body, part, expected, tools);
       else await this.#storeBody(bodyPath, body);
       step('body stored');
@@ -149,6 +154,7 @@ export class IncomingSnapshots {
       step('backend written');
       await staging.finish(index);
       this.#lastStaged = index;
+      if (room !== undefined) room.refusedBytes = 0;
       step('backend staged');
       const fields = { 'snapshot-index': index, 'took-ms': Math.round(clock.nowMs() - startMs) };
       logger.info('staged the database of a snapshot', {
@@ -159,6 +165,20 @@ export class IncomingSnapshots {
       await disk.removeTree(bodyPath);
       await disk.removeTree(staging.partPath(index));
     }
+  }
+
+  /** A snapshot that filled the disk, even for a moment, would stop the member at its next vote. */
+  #roomGuard(): (sizeBytes: number) => Promise<void> {
+    const { disk, room, space } = this.#dependencies;
+    const directory = dirname(this.#options.snapDirectory);
+    return roomGuard(
+      async () => (await roomIn(disk, directory, 'deletion')) - (space?.rewritingBytes ?? 0),
+      () => {
+        // Its size is unknown, so all that is optional should go.
+        if (room !== undefined) room.refusedBytes = Number.MAX_SAFE_INTEGER;
+        return new SnapshotRefusedError('no space left for the snapshot beside the store');
+      },
+    );
   }
 
   /** Removes staged backends that are no longer needed. */
@@ -176,7 +196,10 @@ export class IncomingSnapshots {
   }
 
   /** Ends the stream when the member stops, or the database is too large. */
-  async *#limited(database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#limited(
+    database: AsyncIterable<Buffer>,
+    takeRoom: (sizeBytes: number) => Promise<void>,
+  ): AsyncGenerator<Buffer> {
     const { maxDatabaseBytes = Number.POSITIVE_INFINITY } = this.#options;
     let sizeBytes = 0;
     for await (const chunk of database) {
@@ -185,6 +208,7 @@ export class IncomingSnapshots {
       if (sizeBytes > maxDatabaseBytes) {
         throw new SnapshotRefusedError(`the database is larger than ${maxDatabaseBytes} bytes`);
       }
+      await takeRoom(chunk.length);
       yield chunk;
     }
   }

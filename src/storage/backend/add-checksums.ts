@@ -1,14 +1,10 @@
 /** Gives the records of earlier formats their checksums, while the store is in use. */
 import { LOCAL_PREFIX } from './buckets.js';
 import { BARE_FROM_KEY, type CheckedDatabase } from './checked-database.js';
-import { MAX_TABLE_BYTES, TABLE_ROOM_BYTES } from './database.js';
 import { regionsOf } from './defragment.js';
 import type { BufferedRecord } from './packed-records.js';
 import { RecordChecksums } from './record-checksum.js';
 import { prefixedRange, type ScanRange } from './scan.js';
-
-/** A region is on disk three times: its old records, its new ones, and their merge. */
-const ROOM_BYTES = 8 * MAX_TABLE_BYTES + TABLE_ROOM_BYTES;
 
 /** The parts of a backend. `assertCurrent` throws when they are closed or replaced. */
 export interface OpenStore {
@@ -39,7 +35,9 @@ export async function* addChecksums(store: OpenStore): AsyncGenerator<number> {
   for (const region of await regionsOf(inner)) {
     const lt = region.lt.length > 1 ? region.lt.subarray(1) : Buffer.from([0xff]);
     if (from.compare(lt) >= 0) continue;
-    if (!(await inner.revisions.hasRoom(ROOM_BYTES))) return;
+    // The new records and their merge are on disk beside the old ones.
+    const neededBytes = 2 * (await inner.revisions.tableBytes(region));
+    if ((await inner.revisions.roomFor('optional')) < neededBytes) return;
     let hasRewritten = false;
     for (;;) {
       const pairs = await firstBatch(store, { gte: from, lt });

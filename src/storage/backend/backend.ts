@@ -552,6 +552,11 @@ export class Backend {
     return this.#store.views.openCount;
   }
 
+  /** Whether a view may keep the table that begins with this revision on disk. */
+  isKept(firstKey: Buffer): boolean {
+    return this.#store.views.keep(firstKey);
+  }
+
   /** Flushes and closes the store. Idempotent. If the store has failed, rejects with that error. */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
-import { freeBytesIn } from '../free-bytes.js';
+import { roomGuard, roomIn } from '../free-bytes.js';
 import { writeBlocks } from '../write-blocks.js';
 import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
@@ -14,13 +14,6 @@ export const CHECKPOINT_NAME = 'index.checkpoint';
 const FRAME_BYTES = 8;
 /** A file's size and last checksum. */
 const SEAL_BYTES = 12;
-/**
- * A checkpoint only saves time, so it leaves the room that freeing space needs. If it filled the disk, even for
- * a moment, the next write to the WAL would stop the member.
- */
-const RESERVED_DISK_BYTES = 64 << 20;
-/** The free space is checked whenever the file has grown by this much. */
-const ROOM_CHECK_BYTES = 1 << 20;
 
 export interface CheckpointOwner {
   readonly isBusy: boolean;
@@ -110,17 +103,12 @@ export class CheckpointFile {
   }
 
   async *#whileRoom(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    let allowedBytes = 0;
+    const take = roomGuard(
+      () => roomIn(this.#disk, this.#directory, 'optional'),
+      () => new Error(`${this.#directory} has too little free space`),
+    );
     for await (const block of blocks) {
-      if (block.length > allowedBytes) {
-        allowedBytes = block.length + ROOM_CHECK_BYTES;
-        const freeBytes = await freeBytesIn(this.#disk, this.#directory);
-        // The writer may still hold the blocks since the last check.
-        if (freeBytes < RESERVED_DISK_BYTES + allowedBytes + ROOM_CHECK_BYTES) {
-          throw new Error(`${this.#directory} has too little free space: ${freeBytes} bytes`);
-        }
-      }
-      allowedBytes -= block.length;
+      await take(block.length);
       yield block;
     }
   }

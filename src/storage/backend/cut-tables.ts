@@ -11,7 +11,8 @@
  * The records are the same after each step, so a crash can end it anywhere, and earlier versions can open the result.
  */
 import { join } from 'node:path';
-import { freeBytesIn } from '../free-bytes.js';
+import { roomIn } from '../free-bytes.js';
+import { LEAVES_FREE_BYTES } from '../space-budget.js';
 import { withRoom } from '../with-room.js';
 import { writeBlocks } from '../write-blocks.js';
 import { MAX_TABLE_BYTES, type Table } from './database.js';
@@ -39,10 +40,6 @@ import { groupsOf, MAX_GROUP_BYTES, sizeOfAll, type TableGroup } from './table-g
 const KEY_BUCKET = prefixedRange('key');
 /** Borders are chosen as if a table had all its bytes at its first key. The next round knows better. */
 const MAX_ROUNDS = 4;
-/** For the manifest, and for the last block of each piece. */
-const SPARE_BYTES = 4 << 20;
-/** For the writes of clients while LevelDB merges. */
-const RESERVE_BYTES = 128 << 20;
 
 interface LeveledTable extends Table {
   readonly level: number;
@@ -67,9 +64,9 @@ export async function cutTables(manifest: ManifestReader, scratch: string): Prom
   for (let round = 0; round < MAX_ROUNDS && lackedBytes === 0; round++) {
     const { borders, cuts } = planOf((await manifest.read()) as Manifest);
     for (const cut of cuts) {
-      const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
-      const neededBytes = sizeOfAll(cut.tables) + SPARE_BYTES;
-      if (freeBytes < neededBytes) lackedBytes = Math.max(lackedBytes, neededBytes);
+      const sizeBytes = sizeOfAll(cut.tables);
+      if ((await roomIn(manifest.disk, manifest.path, 'rescue')) < sizeBytes)
+        lackedBytes = Math.max(lackedBytes, sizeBytes + LEAVES_FREE_BYTES.rescue);
       else await replaceByPieces(manifest, scratch, cut, new Pieces(borders, true));
     }
   }
@@ -82,14 +79,14 @@ export async function cutTables(manifest: ManifestReader, scratch: string): Prom
  */
 export async function needsMerges(manifest: ManifestReader): Promise<boolean> {
   const sizeBytes = sizeOfAll(smallGroupsOf((await manifest.read()) as Manifest));
-  const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
-  return sizeBytes > MAX_GROUP_BYTES && freeBytes < sizeBytes + RESERVE_BYTES;
+  const roomBytes = await roomIn(manifest.disk, manifest.path, 'besideReader');
+  return sizeBytes > MAX_GROUP_BYTES && roomBytes < sizeBytes;
 }
 
 /** Replaces each small group by tables that do not overlap, as far as there is room. */
 export async function mergeGroups(manifest: ManifestReader, scratch: string): Promise<void> {
   for (const { tables, sizeBytes } of smallGroupsOf((await manifest.read()) as Manifest)) {
-    if ((await freeBytesIn(manifest.disk, manifest.path)) < sizeBytes + SPARE_BYTES) continue;
+    if ((await roomIn(manifest.disk, manifest.path, 'rescue')) < sizeBytes) continue;
     const level = Math.max(1, ...tables.map((table) => table.level));
     // No other table has these keys, so a deletion has nothing left to hide.
     await replaceByPieces(manifest, scratch, { tables, level }, new Pieces([], false));

@@ -4,6 +4,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
+import type { Work } from '../space-budget.js';
 import type { DeletedKeys } from './deleted-keys.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreRange } from './key-value-store.js';
@@ -14,8 +15,6 @@ import type { SnapshotPosition } from './scan.js';
 export const MAX_TABLE_BYTES = 8 << 20;
 /** Tables of the metadata overlap, so smaller ones keep its merges small. */
 export const METADATA_TABLE_BYTES = 2 << 20;
-/** Free disk space that is left beside a merge, for the memtables and logs of both databases. */
-export const TABLE_ROOM_BYTES = 2 * MAX_TABLE_BYTES;
 
 /** A table file; both keys are inclusive. */
 export interface Table {
@@ -42,10 +41,8 @@ export interface Database extends KeyValueStore {
   sync(): Promise<void>;
   /** Size on disk. */
   sizeBytes(): Promise<number>;
-  /** The free space of its disk; infinite if that is unknown. */
-  freeBytes(): Promise<number>;
-  /** Whether the disk has this much free space. */
-  hasRoom(neededBytes: number): Promise<boolean>;
+  /** How much this work may write to its disk. */
+  roomFor(work: Work): Promise<number>;
   tables(): Promise<Table[]>;
   /** Size of a range in the table files. */
   tableBytes(range: StoreRange): Promise<number>;

@@ -1,11 +1,7 @@
 /** Frees the space of deleted records, one region of the revisions at a time. Reads and writes continue. */
+import { LEAVES_FREE_BYTES } from '../space-budget.js';
 import { BUCKET_PREFIXES } from './buckets.js';
-import {
-  type Database,
-  MAX_TABLE_BYTES,
-  METADATA_TABLE_BYTES,
-  TABLE_ROOM_BYTES,
-} from './database.js';
+import { type Database, MAX_TABLE_BYTES, METADATA_TABLE_BYTES } from './database.js';
 import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
 import { BEYOND_LAST_KEY, FIRST_KEY } from './level-store.js';
@@ -70,19 +66,27 @@ export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]>
   return regions;
 }
 
-/** @throws NoRoomError */
-export async function rewriteRegion(database: SplitDatabase, range: StoreRange): Promise<void> {
+/**
+ * Leaves `promisedBytes` for entries that are under way.
+ * @throws NoRoomError
+ */
+export async function rewriteRegion(
+  database: SplitDatabase,
+  range: StoreRange,
+  promisedBytes = 0,
+): Promise<void> {
   const { revisions } = database;
-  await assertRoom(revisions, range).catch(async (error: unknown) => {
+  await assertRoom(revisions, range, promisedBytes).catch(async (error: unknown) => {
     // A disk that is this full can only recover through regions that are mostly dead.
     if (!(error instanceof NoRoomError)) throw error;
-    if (!(await revisions.hasRoom(await leastRoomBytes(database, range)))) throw error;
+    const neededBytes = promisedBytes + (await writtenBytes(database, range));
+    if ((await revisions.roomFor('table')) < neededBytes) throw error;
   });
   await database.rewrite(revisions, range);
 }
 
-/** Reads the tables that a rewrite merges, to count what it writes: the living records, the deletions, and a memtable. */
-async function leastRoomBytes(database: SplitDatabase, range: StoreRange): Promise<number> {
+/** Reads the tables that a rewrite merges, to count what it writes: the living records and the deletions. */
+async function writtenBytes(database: SplitDatabase, range: StoreRange): Promise<number> {
   const tables = await database.revisions.tables();
   const groups = groupsOf(tables).filter((group) => reachesInto(group, range));
   // Between the levels of a group, LevelDB can write records that it drops only later.
@@ -90,7 +94,7 @@ async function leastRoomBytes(database: SplitDatabase, range: StoreRange): Promi
   const isWithin = ({ firstKey, lastKey }: TableGroup): boolean =>
     firstKey.compare(range.gte) >= 0 && lastKey.compare(range.lt) < 0;
   if (!groups.every(isWithin)) return Number.POSITIVE_INFINITY;
-  let sizeBytes = MAX_TABLE_BYTES + DELETION_COPIES * database.purgeableBytes(range);
+  let sizeBytes = DELETION_COPIES * database.purgeableBytes(range);
   await database.visitAll(range, (key, _source, start, end) => {
     sizeBytes += key.length + end - start + RECORD_OVERHEAD_BYTES;
   });
@@ -112,13 +116,20 @@ export async function rewriteMetadata(
  * On a full disk, LevelDB would fail in the middle of a merge, and then take no more writes.
  * @throws NoRoomError
  */
-export async function assertRoom(revisions: Database, range: StoreRange): Promise<void> {
+export async function assertRoom(
+  revisions: Database,
+  range: StoreRange,
+  promisedBytes = 0,
+): Promise<void> {
   const groups = groupsOf(await revisions.tables());
-  await assertFree(revisions, sizeOfAll(groups.filter((group) => reachesInto(group, range))));
+  const mergedBytes = sizeOfAll(groups.filter((group) => reachesInto(group, range)));
+  await assertFree(revisions, mergedBytes + promisedBytes);
 }
 
 /** @throws NoRoomError */
 export async function assertFree(part: Database, mergedBytes: number): Promise<void> {
-  const neededBytes = mergedBytes + Math.min(2 * (await part.sizeBytes()), TABLE_ROOM_BYTES);
-  if (!(await part.hasRoom(neededBytes))) throw new NoRoomError(neededBytes);
+  if ((await part.roomFor('rewrite')) >= mergedBytes) return;
+  // A small database has small memtables.
+  if ((await part.roomFor('rescue')) >= mergedBytes + 2 * (await part.sizeBytes())) return;
+  throw new NoRoomError(mergedBytes + LEAVES_FREE_BYTES.rewrite);
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Disk } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
-import { freeBytesIn } from '../free-bytes.js';
+import { roomIn } from '../free-bytes.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -29,8 +29,6 @@ import { OLD_LAYOUTS } from './old-layouts.js';
 
 const { splitKeys, longManifest, wideTables, overlappingTables } = OLD_LAYOUTS;
 
-/** With this much, nothing that a start writes can fill the disk. */
-const AMPLE_FREE_BYTES = 256 << 20;
 /** What the manual asks for. It is too little if format 2 was killed with many tables in level 0. */
 const USUAL_ROOM_MIB = 64;
 /** The directory in which new files are prepared. */
@@ -180,7 +178,7 @@ async function whileLocked<T>(
  */
 async function removeUnlisted(manifest: ManifestReader): Promise<void> {
   const { disk, path } = manifest;
-  if ((await freeBytesIn(disk, path)) >= AMPLE_FREE_BYTES) return;
+  if ((await roomIn(disk, path, 'besideReader')) >= 0) return;
   const files = await manifest.read();
   const listed = new Set(files?.levels.flat().map(tableName));
   const names = await disk.readDirectory(path);

@@ -1,5 +1,7 @@
 /** The disk space of the key bucket, and the list of its deleted records, by regions that can be rewritten one by one. */
 import { type Clock, sleep } from '../../base/clock.js';
+import { Semaphore } from '../../base/semaphore.js';
+import type { Work } from '../space-budget.js';
 import { DELETED_PREFIX } from './buckets.js';
 import {
   assertFree,
@@ -17,8 +19,6 @@ import type { SplitDatabase } from './split-database.js';
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
 export const TOLERATED_LIST_TABLE_BYTES = 8 << 20;
-/** A reader keeps the old tables. Beside one, a defragmentation leaves this much free, or waits. */
-const READER_RESERVE_BYTES = 128 << 20;
 /** Enough for the sweep of a few million records. */
 const READER_PATIENCE_MS = 120_000;
 const READER_CHECK_MS = 100;
@@ -32,6 +32,7 @@ export interface SpaceRegion extends Region {
 interface SpaceOwner {
   readonly liveBytes: number;
   readonly openViewCount: number;
+  isKept(firstKey: Buffer): boolean;
   whenWritten(): Promise<void>;
   flush(): Promise<void>;
   checkTables(range: StoreRange): AsyncIterable<unknown>;
@@ -40,6 +41,13 @@ interface SpaceOwner {
 export class KeyBucketSpace {
   /** The list is shortened when it takes more memory than this. */
   readonly listLimitBytes: number;
+  /** What the owner has accepted and not written yet. No rewrite takes that. */
+  promisedBytes = 0;
+  /** What the owner waits for beyond the usual room. */
+  wantedBytes = 0;
+  #rewritingBytes = 0;
+  /** The budget has room for one rewrite at a time. */
+  readonly #rewriter = new Semaphore(1);
   readonly #backend: SpaceOwner;
   readonly #database: () => SplitDatabase;
 
@@ -58,12 +66,23 @@ export class KeyBucketSpace {
     return this.#database().deleted.sizeBytes;
   }
 
-  get isBeingRead(): boolean {
-    return this.#backend.openViewCount > 0;
+  /** The most that the running rewrite will write. */
+  get rewritingBytes(): number {
+    return this.#rewritingBytes;
   }
 
-  freeBytes(): Promise<number> {
-    return this.#database().revisions.freeBytes();
+  isKept(region: Region): boolean {
+    return this.#backend.isKept(region.firstKey);
+  }
+
+  async roomFor(work: Work): Promise<number> {
+    return await this.#database().revisions.roomFor(work);
+  }
+
+  /** Gives the newest revisions a region, if there is room for that. */
+  async writeTables(): Promise<void> {
+    await this.#backend.whenWritten();
+    if ((await this.roomFor('table')) >= 0) await this.#database().writeTables();
   }
 
   /** Without those that a start has counted as deleted as a whole: the WAL brings them back. */
@@ -89,9 +108,19 @@ export class KeyBucketSpace {
     await this.#backend.flush();
     // A merge would hide the damage of records that have no checksum of their own yet.
     for await (const _ of this.#backend.checkTables(region));
-    const beforeBytes = await database.revisions.tableBytes(region);
-    await rewriteRegion(database, region);
-    return Math.max(0, beforeBytes - (await database.revisions.tableBytes(region)));
+    return await this.#rewriteAlone(database, region);
+  }
+
+  async #rewriteAlone(database: SplitDatabase, region: StoreRange): Promise<number> {
+    await this.#rewriter.take();
+    try {
+      this.#rewritingBytes = await database.revisions.tableBytes(region);
+      await rewriteRegion(database, region, this.promisedBytes);
+      return Math.max(0, this.#rewritingBytes - (await database.revisions.tableBytes(region)));
+    } finally {
+      this.#rewritingBytes = 0;
+      this.#rewriter.release();
+    }
   }
 
   /**
@@ -102,21 +131,28 @@ export class KeyBucketSpace {
     const database = this.#database();
     await assertFree(database.revisions, 0);
     await database.writeTables();
-    const steps = [
-      ...(await regionsOf(database)).map((region) => () => rewriteRegion(database, region)),
+    const regions = await regionsOf(database);
+    const steps: (() => Promise<unknown>)[] = [
+      ...regions.map((region) => () => this.#rewriteAlone(database, region)),
       () => removeOldMetadata(database),
       () => rewriteMetadata(database),
     ];
+    const bytesPerRegion = this.liveBytes / Math.max(1, regions.length);
+    let regionsLeft = regions.length;
+    const take = async (step: () => Promise<unknown>): Promise<void> => {
+      await this.#waitForReaders(clock, regionsLeft * bytesPerRegion);
+      await step();
+      regionsLeft = Math.max(0, regionsLeft - 1);
+    };
     const later: typeof steps = [];
-    const take = (step: () => Promise<void>): Promise<void> =>
-      this.#waitForReaders(clock, database).then(step);
     for (const step of steps) if (!(await hadRoom(take(step)))) later.push(step);
     for (const step of later) await take(step);
   }
 
-  async #waitForReaders(clock: Clock, database: SplitDatabase): Promise<void> {
+  /** A reader keeps the old tables, so all that is left to write must fit beside them. */
+  async #waitForReaders(clock: Clock, leftBytes: number): Promise<void> {
     const endMs = clock.nowMs() + READER_PATIENCE_MS;
-    while (this.isBeingRead && !(await database.revisions.hasRoom(READER_RESERVE_BYTES))) {
+    while (this.#backend.openViewCount > 0 && (await this.roomFor('besideReader')) < leftBytes) {
       if (clock.nowMs() >= endMs) {
         throw new BackendError(
           'backend: not enough free disk space to defragment while a snapshot or backup is being read',

@@ -2,7 +2,7 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { BUCKET_PREFIXES } from './buckets.js';
 import { CommitRecords, NO_REVISION } from './commit-records.js';
-import { type Database, MAX_TABLE_BYTES, type Merge, type Table } from './database.js';
+import type { Database, Merge, Table } from './database.js';
 import { type DeletedKeys, type KeyChange, KeyCollector } from './deleted-keys.js';
 import { BackendClosedError, BackendCorruptError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
@@ -171,7 +171,7 @@ export class SplitDatabase implements KeyValueStore {
   }
 
   async #removeOldTables(): Promise<void> {
-    if (await this.revisions.hasRoom(MAX_TABLE_BYTES)) await this.writeTables();
+    if ((await this.revisions.roomFor('table')) >= 0) await this.writeTables();
   }
 
   /** See {@link Database.visitAll}. For a range within one bucket. */

@@ -28,7 +28,8 @@ type OpenView = Pick<BackendView, 'end'>;
 
 export class Views {
   readonly #dependencies: ViewsDependencies;
-  readonly #open = new Set<OpenView>();
+  /** Each with the last revision that the store had when it was opened. */
+  readonly #open = new Map<OpenView, Buffer>();
   /** States that are being frozen. */
   readonly #freezing = new Set<Promise<unknown>>();
   #ended: Error | undefined;
@@ -46,6 +47,11 @@ export class Views {
   /** Number of open views. */
   get openCount(): number {
     return this.#open.size;
+  }
+
+  /** Whether an open view may keep the table that begins with this revision. */
+  keep(firstKey: Buffer): boolean {
+    return [...this.#open.values()].some((lastKey) => firstKey.compare(lastKey.subarray(1)) <= 0);
   }
 
   /** See `Backend.view`. The view contains only the given ranges. */
@@ -131,7 +137,7 @@ export class Views {
   async endAll(reason: Error): Promise<void> {
     this.#ended = reason;
     await Promise.allSettled(this.#freezing);
-    await Promise.all([...this.#open].map((view) => view.end(reason)));
+    await Promise.all([...this.#open.keys()].map((view) => view.end(reason)));
   }
 
   /** Returns undefined if the state cannot be read from tables. */
@@ -145,7 +151,7 @@ export class Views {
     }
     if (view === undefined) return undefined;
     const frozen = view;
-    this.#open.add(frozen);
+    this.#open.set(frozen, this.#dependencies.database.inner.lastKey);
     frozen.onClosed = () => void this.#open.delete(frozen);
     if (this.#ended === undefined) return frozen;
     await frozen.end(this.#ended);
@@ -171,7 +177,7 @@ export class Views {
       if (this.#reading.size === 0) this.#onNoneReading?.();
     };
     const view = new BackendView(database, ranges, positionOf(queue), closed);
-    this.#open.add(view);
+    this.#open.set(view, database.inner.lastKey);
     this.#reading.set(view, false);
     return view;
   }

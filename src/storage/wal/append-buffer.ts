@@ -53,8 +53,9 @@ export interface LogPosition {
  * for one write. It knows the segment and position of every byte in advance.
  */
 export class AppendBuffer {
+  /** The next segment starts after the append that reaches this size. */
+  segmentSizeBytes: number;
   readonly #directory: string;
-  readonly #segmentSizeBytes: number;
   readonly #metadata: Uint8Array;
   readonly #encoder: RecordEncoder;
   readonly #spareBuffers: Uint8Array[] = [];
@@ -70,7 +71,7 @@ export class AppendBuffer {
 
   constructor(directory: string, segmentSizeBytes: number, start: LogPosition) {
     this.#directory = directory;
-    this.#segmentSizeBytes = segmentSizeBytes;
+    this.segmentSizeBytes = segmentSizeBytes;
     this.#metadata = start.metadata;
     this.#encoder = new RecordEncoder(start.crc, Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES));
     this.#segment = start.segment;
@@ -132,7 +133,7 @@ export class AppendBuffer {
 
   /** Whether the segment has reached its size. */
   get segmentIsFull(): boolean {
-    return this.#position + this.#encoder.length >= this.#segmentSizeBytes;
+    return this.#position + this.#encoder.length >= this.segmentSizeBytes;
   }
 
   /**

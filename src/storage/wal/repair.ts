@@ -4,14 +4,12 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { promised } from '../disk.js';
-import { freeBytesIn } from '../free-bytes.js';
+import { roomIn } from '../free-bytes.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';
 
 const COPY_SUFFIX = '.broken';
-/** The copy leaves the room that freeing space needs. */
-const RESERVED_DISK_BYTES = 64 << 20;
 const COPY_CHUNK_BYTES = 1 << 18;
 const ZEROS = Buffer.alloc(COPY_CHUNK_BYTES);
 
@@ -59,9 +57,8 @@ async function keepCopy(
     for (const name of await disk.readDirectory(directory)) {
       if (name.endsWith(`.wal${COPY_SUFFIX}`)) await disk.remove(join(directory, name));
     }
-    const freeBytes = await freeBytesIn(disk, directory);
-    if (freeBytes < RESERVED_DISK_BYTES + (await disk.fileSizeBytes(path))) {
-      throw new Error(`too little free space: ${freeBytes} bytes`);
+    if ((await roomIn(disk, directory, 'optional')) < (await disk.fileSizeBytes(path))) {
+      throw new Error('too little free space');
     }
     await copyFile(disk, path, copy);
   } catch (error) {

@@ -30,8 +30,6 @@ const DEFAULT_MAX_PENDING_BYTES = 128 * 1024 * 1024;
 /** How long a new commit index may wait to be written together with the next append. */
 const UNSYNCED_DELAY_MS = 100;
 const SLOW_SYNC_MS = 1000;
-/** A disk that reports no size is taken to have room for this many segments, which `--max-wals` keeps anyway. */
-const ASSUMED_FREE_SEGMENTS = 5;
 
 export interface WalOptions {
   /** The directory of the segments, by default `<data-dir>/member/wal` in etcd. */
@@ -87,6 +85,8 @@ export class Wal {
   readonly #buffer: AppendBuffer;
   /** Segments that are not released yet. The last one is the one for which records are encoded. */
   #segments: Segment[];
+  /** The sizes of the files that have ended and are not purged, by sequence. Older runs add theirs in {@link measure}. */
+  readonly #endedBytes = new Map<number, number>();
   readonly #marks = new EntryMarks();
   /** Chunks that wait for the write in progress. There is more than one only when a new segment starts. */
   readonly #queue: Chunk[] = [];
@@ -159,6 +159,8 @@ export class Wal {
     this.#buffer.addEntries(hardState, entries);
     this.#buffer.addCallback(done);
     if (this.#buffer.segmentIsFull) {
+      const { sequence, offset } = this.#buffer.place;
+      this.#endedBytes.set(sequence, offset);
       const rest = this.#buffer.cut();
       this.#queue.push(rest);
       this.#queuedBytes += rest.length;
@@ -205,6 +207,11 @@ export class Wal {
     return keepFrom > 0;
   }
 
+  /** Whether {@link release} would release any. */
+  hasSegmentBefore(snapshotIndex: number): boolean {
+    return (this.#segments[1]?.firstIndex ?? Infinity) < snapshotIndex;
+  }
+
   /**
    * Reads committed entries of segments that are not released. `from` is where the piece before has ended, if known.
    * @throws WalError, and the disk's errors
@@ -215,29 +222,64 @@ export class Wal {
     return readPiece(this.#dependencies.disk, this.#segments, place, request);
   }
 
-  /** The first entry of the newest segments that have about this size together, at least of the last two. */
-  firstIndexWithin(sizeBytes: number, maxSegments = Number.POSITIVE_INFINITY): number {
-    const count = Math.max(
-      2,
-      Math.min(maxSegments, Math.floor(sizeBytes / this.#segmentSizeBytes)),
-    );
-    return this.#segments.at(-count)?.firstIndex ?? 0;
+  /** Finds the files of earlier runs, for {@link sizeBytes}. */
+  async measure(): Promise<void> {
+    const { disk } = this.#dependencies;
+    for (const { sequence, path } of await listSegments(disk, this.#directory)) {
+      if (sequence < this.#fileSegment.sequence)
+        this.#endedBytes.set(sequence, await disk.fileSizeBytes(path));
+    }
   }
 
-  /** How large the segments that are not released could grow, if they took half of what the disk has for them. */
-  async affordableBytes(): Promise<number> {
-    const reportedBytes = await this.#dependencies.disk.freeBytes(this.#directory).catch(() => 0);
-    const freeBytes = Number.isFinite(reportedBytes)
-      ? reportedBytes
-      : ASSUMED_FREE_SEGMENTS * this.#segmentSizeBytes;
-    return (freeBytes + this.#segments.length * this.#segmentSizeBytes) / 2;
+  /** Of all files, released or not. */
+  get sizeBytes(): number {
+    let sizeBytes = this.#buffer.place.offset;
+    for (const endedBytes of this.#endedBytes.values()) sizeBytes += endedBytes;
+    return sizeBytes;
+  }
+
+  /** The usual size of a segment. */
+  get segmentSizeBytes(): number {
+    return this.#segmentSizeBytes;
+  }
+
+  /** Ends segments early, so that the WAL can shrink in smaller steps. */
+  limitSegments(sizeBytes: number): void {
+    this.#buffer.segmentSizeBytes = Math.min(this.#segmentSizeBytes, sizeBytes);
+  }
+
+  /** The first entry of the newest segments that have about this size when they are full, at least that of two. */
+  firstIndexWithin(sizeBytes: number, maxSegments = Number.POSITIVE_INFINITY): number {
+    const fullBytes = this.#segmentSizeBytes;
+    let leftBytes =
+      (Math.max(2, Math.min(maxSegments, Math.floor(sizeBytes / fullBytes))) - 1) * fullBytes;
+    for (const { sequence, firstIndex } of this.#segments.toReversed().slice(1)) {
+      leftBytes -= Math.min(fullBytes, this.#endedBytes.get(sequence) ?? fullBytes);
+      if (leftBytes <= 0) return firstIndex;
+    }
+    return 0;
   }
 
   /**
-   * Deletes the oldest released segments while there are more than `maxSegments` files; 0: never. Resolves to
-   * the deleted paths.
+   * What {@link release} needs to leave at most this size: an index in the first segment that stays. It is 0 if nothing
+   * has to go, and beyond the last entry if the newest segment has to.
    */
-  async purge(maxSegments: number): Promise<string[]> {
+  indexToShrinkTo(sizeBytes: number): number {
+    let leftBytes = sizeBytes;
+    let nextIndex = Infinity;
+    for (const { sequence, firstIndex } of this.#segments.toReversed()) {
+      leftBytes -= this.#endedBytes.get(sequence) ?? this.#buffer.place.offset;
+      if (leftBytes < 0) return nextIndex + 1;
+      nextIndex = firstIndex;
+    }
+    return 0;
+  }
+
+  /**
+   * Deletes the oldest released segments while there are more than `maxSegments` files or `maxBytes`; never if
+   * `maxSegments` is 0. Resolves to the deleted paths.
+   */
+  async purge(maxSegments: number, maxBytes = Infinity): Promise<string[]> {
     const removed: string[] = [];
     if (maxSegments <= 0) return removed;
     const { disk, logger } = this.#dependencies;
@@ -245,9 +287,11 @@ export class Wal {
     const heldFrom = this.#segments[0]?.sequence ?? 0;
     // The first segment to keep may not have its final name yet. Until then, keep the older ones.
     if (!present.some((segment) => segment.sequence === heldFrom)) return removed;
-    for (const segment of present.slice(0, Math.max(0, present.length - maxSegments))) {
-      if (segment.sequence >= heldFrom) break;
+    for (const segment of present) {
+      const isOver = present.length - removed.length > maxSegments || this.sizeBytes > maxBytes;
+      if (!isOver || segment.sequence >= heldFrom) break;
       await disk.remove(segment.path);
+      this.#endedBytes.delete(segment.sequence);
       removed.push(segment.path);
       logger.info('purged', { path: segment.path });
     }

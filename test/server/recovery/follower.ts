@@ -68,7 +68,7 @@ export class Follower {
         confChangeDecided: nothing,
         installed: nothing,
         becameLeader: nothing,
-        spaceExceeded: nothing,
+        spaceExceeded: async () => {},
         failed: (error) => {
           this.#failure = error;
         },

@@ -13,7 +13,7 @@ import {
 } from '../../../src/raft/index.js';
 import { LogTruncator } from '../../../src/server/replication/log-truncator.js';
 import { Snapshotter } from '../../../src/storage/snap/index.js';
-import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
+import { createWal, nodeDisk, type Wal } from '../../../src/storage/wal/index.js';
 import { scopeOf } from '../../support/cleanup.js';
 import { temporaryDirectory } from '../../support/directories.js';
 
@@ -104,6 +104,14 @@ describe('applied entries', () => {
 });
 
 describe('a truncation of the Raft log', () => {
+  /** Ten of them, with 30 entries each. */
+  async function fillSegments(wal: Wal): Promise<void> {
+    for (let first = 1; first < 300; first += 30) {
+      const entries = entriesTo(first, first + 29, Buffer.alloc(200));
+      await new Promise((written) => wal.append(undefined, entries, written));
+    }
+  }
+
   it('keeps what members that lag a little need', async (test) => {
     const { storage, truncator, files } = await createTruncator(test, 300);
     truncator.truncateIfDue(100, conf(1n));
@@ -118,13 +126,19 @@ describe('a truncation of the Raft log', () => {
 
   it('deletes the segments beyond --max-wals at once', async (test) => {
     const { truncator, wal, segments } = await createTruncator(test, 300);
-    for (let first = 1; first < 300; first += 30) {
-      const entries = entriesTo(first, first + 29, Buffer.alloc(200));
-      await new Promise((written) => wal.append(undefined, entries, written));
-    }
+    await fillSegments(wal);
     truncator.truncateIfDue(300, conf(1n));
     await truncator.whenEnded();
     assert.equal(segments().length, 5);
+  });
+
+  it('holds no more than --max-wals on a disk that reports no size', async (test) => {
+    const { truncator, wal, held, storage } = await createTruncator(test, 300);
+    await fillSegments(wal);
+    held.index = 1;
+    truncator.truncateIfDue(300, conf(1n));
+    await truncator.whenEnded();
+    assert.equal(storage.firstIndex(), 181);
   });
 
   it('can be asked for, and newcomers get a snapshot then', async (test) => {

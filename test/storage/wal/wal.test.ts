@@ -318,12 +318,32 @@ describe('segments', () => {
     await assert.rejects(openWal(SMALL, dependencies(disk)), WalDirectoryError);
   });
 
-  it('may not pile up on a disk that reports no size', async () => {
+  it('end early when they are limited, and go when they exceed a size', async () => {
     const disk = new MemoryDisk();
-    disk.freeBytes = async () => Number.POSITIVE_INFINITY;
     const wal = await createWal(SMALL, dependencies(disk), METADATA);
-    assert.equal(await wal.affordableBytes(), 3 * 4096);
+    const confState = {
+      voters: [1n],
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    };
+    wal.limitSegments(1000);
+    for (let index = 1; index <= 21; index++) await append(wal, [entry(index, 500)], state(index));
+    assert.equal((await listSegments(disk, '/wal')).length, 11);
+    assert.equal(wal.firstIndexWithin(0), 13, 'as much as two usual files');
+    assert.deepEqual(
+      [1e6, 2000, 100].map((size) => wal.indexToShrinkTo(size)),
+      [0, 20, Infinity],
+    );
+    await new Promise((resolve) => wal.saveSnapshot({ index: 20, term: 1, confState }, resolve));
+    wal.release(20);
+    assert.equal((await wal.purge(100, 3500)).length, 8);
     await wal.close();
+    const opened = await openWal(SMALL, dependencies(disk), { index: 20, term: 1 });
+    await opened.wal.measure();
+    assert.deepEqual([opened.entries.length, opened.wal.sizeBytes], [1, wal.sizeBytes]);
+    await opened.wal.close();
   });
 
   it('keep as many files as --max-wals says, and all with 0', async () => {

@@ -239,16 +239,12 @@ class DryRunDatabase implements Database {
     return 0;
   }
 
-  async freeBytes(): Promise<number> {
+  async roomFor(): Promise<number> {
     return Number.POSITIVE_INFINITY;
   }
 
   async needsReopening(): Promise<boolean> {
     return false;
-  }
-
-  async hasRoom(): Promise<boolean> {
-    return true;
   }
 
   async prepareFreeze(): Promise<boolean> {

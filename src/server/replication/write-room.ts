@@ -1,0 +1,16 @@
+/** An entry that is not in the log yet. */
+export interface Write {
+  readonly entry: Uint8Array;
+  /** It waits no longer than this, on the monotonic clock. */
+  readonly untilMs: number;
+  /** Answers its client, if that is one of this member. */
+  readonly refuse?: (error: Error) => void;
+}
+
+/** The disk space for new entries. */
+export interface WriteRoom {
+  /** Calls `propose` and returns true if all of them have room. */
+  ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean;
+  /** Proposes each write as soon as it has room, or refuses it. */
+  offer(writes: readonly Write[]): void;
+}

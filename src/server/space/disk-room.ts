@@ -1,0 +1,146 @@
+import { type Entry, EntryType } from '../../raft/index.js';
+import type { Backend } from '../../storage/backend/index.js';
+import type { Disk } from '../../storage/disk.js';
+import { ROOM_STEP_BYTES, spaceIn } from '../../storage/free-bytes.js';
+import { allowanceOf, roomFor, UNLIMITED, type Work } from '../../storage/space-budget.js';
+import type { Wal } from '../../storage/wal/index.js';
+import type { AppendRoom } from '../replication/append-gate.js';
+import { type Cost, type CostSource, costOf, plainBytesOf } from './entry-cost.js';
+
+const NO_REQUEST = new Uint8Array(0);
+
+export interface DiskRoomOptions {
+  /** A directory on the store's disk that no snapshot replaces. */
+  readonly storeDirectory: string;
+  readonly walDirectory: string;
+}
+
+export interface DiskRoomDependencies extends CostSource {
+  readonly disk: Disk;
+  readonly wal: Pick<Wal, 'sizeBytes'>;
+  readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedBytes' | 'liveBytes' | 'space'>;
+}
+
+/** What the entries between two measurements will take. */
+interface Promised {
+  readonly lastIndex: number;
+  readonly sizeBytes: number;
+}
+
+/**
+ * A member's account of its disks: the free space at the last measurement, less what it has promised to entries
+ * that are not in the store yet. It does not know whether WAL and store share a disk, so the fuller one counts.
+ */
+export class DiskRoom implements AppendRoom {
+  /** Called when a new measurement is due. */
+  onStale: () => void = () => {};
+  /** How far a follower takes puts. */
+  followerWork: Extract<Work, 'put' | 'catchUp' | 'deletion'> = 'put';
+  /** The size of the leader's append or snapshot that was too large for the disk; 0 if the last one was not. */
+  refusedBytes = 0;
+  /** What the budget allows the WAL. */
+  walAllowanceBytes = Infinity;
+  readonly #options: DiskRoomOptions;
+  readonly #dependencies: DiskRoomDependencies;
+  #storeSpace = UNLIMITED;
+  #walSpace = UNLIMITED;
+  #promises: Promised[] = [];
+  /** Promised since the last measurement began. */
+  #recentBytes = 0;
+  /** A waiting append is offered again and again. */
+  #priced: { readonly last: Entry | undefined; readonly cost: Cost } | undefined;
+
+  constructor(options: DiskRoomOptions, dependencies: DiskRoomDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  /** One at a time. The log ends at `lastIndex`. */
+  async measure(lastIndex: number): Promise<void> {
+    const { disk, backend, wal } = this.#dependencies;
+    const { consistentIndex, unflushedBytes, space } = backend;
+    if (this.#recentBytes > 0) this.#promises.push({ lastIndex, sizeBytes: this.#recentBytes });
+    this.#recentBytes = 0;
+    // This comes before the measurement, so that no entry is missing from both. A new leader may have shortened the log.
+    this.#promises = this.#promises.filter(
+      (each) => Math.min(each.lastIndex, lastIndex) > consistentIndex,
+    );
+    [this.#storeSpace, this.#walSpace] = await Promise.all([
+      spaceIn(disk, this.#options.storeDirectory),
+      spaceIn(disk, this.#options.walDirectory),
+    ]);
+    const olderBytes = this.#promises.reduce(
+      (sum, { sizeBytes }) => sum + sizeBytes,
+      unflushedBytes,
+    );
+    space.promisedBytes = olderBytes + this.#recentBytes;
+    this.walAllowanceBytes = allowanceOf(
+      wal.sizeBytes,
+      roomFor('optional', this.#walSpace) - space.wantedBytes,
+    );
+  }
+
+  /** The room for this work at the last measurement. */
+  measuredFor(work: Work): number {
+    return Math.min(roomFor(work, this.#storeSpace), roomFor(work, this.#walSpace));
+  }
+
+  /** What is left of that. The reserve of puts includes the running rewrite. */
+  leftFor(work: Work): number {
+    const { promisedBytes, rewritingBytes } = this.#dependencies.backend.space;
+    return this.measuredFor(work) - promisedBytes - (work === 'put' ? 0 : rewritingBytes);
+  }
+
+  /** Whether the disk would have room if the WAL gave up its old files. Disks of one size count as one. */
+  get isAmple(): boolean {
+    const walBytes = this.#dependencies.wal.sizeBytes;
+    const isShared = this.#storeSpace.sizeBytes === this.#walSpace.sizeBytes;
+    return this.measuredFor('besideReader') + (isShared ? walBytes : 0) >= 0;
+  }
+
+  /** Entries are not decoded while the disk has room even for the deletion of every key. */
+  sizeOf(entries: readonly Uint8Array[]): number {
+    const isRoomy = this.leftFor('besideReader') > this.#dependencies.backend.liveBytes;
+    return isRoomy ? plainBytesOf(entries) : this.costOf(entries).sizeBytes;
+  }
+
+  costOf(entries: readonly Uint8Array[]): Cost {
+    return costOf(entries, this.#dependencies);
+  }
+
+  /** Call it in the step in which the entries join the log. A negative size takes a promise back. */
+  promise(sizeBytes: number): void {
+    this.#recentBytes += sizeBytes;
+    this.#dependencies.backend.space.promisedBytes += sizeBytes;
+    if (this.#recentBytes >= ROOM_STEP_BYTES) this.onStale();
+  }
+
+  takes(entries: readonly Entry[]): boolean {
+    const last = entries.at(-1);
+    if (this.#priced === undefined || this.#priced.last !== last) {
+      const requests = entries.map(({ type, data }) =>
+        type === EntryType.normal ? data : NO_REQUEST,
+      );
+      const sizeBytes = this.sizeOf(requests);
+      if (sizeBytes <= this.leftFor('put')) return this.#take(sizeBytes);
+      this.#priced = { last, cost: this.costOf(requests) };
+    }
+    const { sizeBytes, work } = this.#priced.cost;
+    if (work === undefined) return this.#take(sizeBytes);
+    const isPut = work === 'put';
+    // As at the leader, a put may begin at the border of its room, however large it is.
+    const floor = isPut && this.followerWork !== 'deletion' ? 'catchUp' : 'deletion';
+    const mayBegin = !isPut || this.leftFor(this.followerWork) > 0;
+    if (mayBegin && sizeBytes <= this.leftFor(floor)) return this.#take(sizeBytes);
+    this.refusedBytes = sizeBytes > this.measuredFor(floor) ? sizeBytes : 0;
+    this.onStale();
+    return false;
+  }
+
+  #take(sizeBytes: number): true {
+    this.#priced = undefined;
+    this.refusedBytes = 0;
+    this.promise(sizeBytes);
+    return true;
+  }
+}

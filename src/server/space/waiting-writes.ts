@@ -1,0 +1,149 @@
+import type { Clock } from '../../base/clock.js';
+import { EtcdError } from '../../base/errors.js';
+import { ProposalDroppedError } from '../../raft/index.js';
+import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
+import { MAX_BATCH_BYTES } from '../replication/proposals.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
+import type { Write, WriteRoom } from '../replication/write-room.js';
+import { type Alarms, AlarmType } from '../state/alarms.js';
+import type { DiskRoom } from './disk-room.js';
+import type { Cost } from './entry-cost.js';
+
+const TOO_LARGE =
+  'the disk has no room for so large a request: delete fewer keys at a time, and compact';
+
+export interface WaitingWritesDependencies {
+  readonly clock: Clock;
+  readonly room: DiskRoom;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'propose'>;
+  readonly alarms: Pick<Alarms, 'isRaised'>;
+}
+
+/** What the last check of the disks has found. */
+export interface Shortage {
+  /** Freeing cannot make more room now. */
+  readonly isExhausted: boolean;
+  /** Why no put is taken; undefined if they are. */
+  readonly reason: string | undefined;
+  /** This leader is full, but the next one will take the puts. */
+  readonly isHandingOver: boolean;
+}
+
+type PricedWrite = Write & { readonly cost: Cost };
+
+/**
+ * Writes for which the leader has no room wait here, in the order of their arrival at any member. They are not in the
+ * log yet, so the deletions and compactions that make room can pass them.
+ */
+export class WaitingWrites implements WriteRoom {
+  readonly #maxBytes: number;
+  readonly #dependencies: WaitingWritesDependencies;
+  #waiting: PricedWrite[] = [];
+  #waitingBytes = 0;
+  #shortage: Shortage = { isExhausted: false, reason: undefined, isHandingOver: false };
+  /** The size of the largest waiting write that is too large for the disk; 0 if there is none. */
+  wantedBytes = 0;
+
+  /** Beyond `maxBytes`, writes of other members are dropped. This member's own have their limit in `Proposals`. */
+  constructor(maxBytes: number, dependencies: WaitingWritesDependencies) {
+    this.#maxBytes = maxBytes;
+    this.#dependencies = dependencies;
+  }
+
+  get count(): number {
+    return this.#waiting.length;
+  }
+
+  ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
+    const { room, driver } = this.#dependencies;
+    if (this.#shortage.reason !== undefined) return false;
+    // A follower counts its entries when they come back from the leader.
+    const sizeBytes = driver.isLeader ? room.sizeOf(entries) : 0;
+    if (driver.isLeader && sizeBytes > room.leftFor('put')) return false;
+    room.promise(sizeBytes);
+    this.#propose(sizeBytes, propose);
+    return true;
+  }
+
+  offer(writes: readonly Write[]): void {
+    const { room } = this.#dependencies;
+    this.#sort(writes.map((write) => ({ ...write, cost: room.costOf([write.entry]) })));
+    room.onStale();
+  }
+
+  /** Call it after each check. A write that has waited too long is dropped, and its client gets a timeout. */
+  retry(shortage: Shortage): void {
+    const nowMs = this.#dependencies.clock.nowMs();
+    const writes = this.#waiting.filter(({ untilMs }) => untilMs > nowMs);
+    this.#shortage = shortage;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.wantedBytes = 0;
+    this.#sort(writes);
+  }
+
+  #sort(writes: readonly PricedWrite[]): void {
+    const { room, driver } = this.#dependencies;
+    const batch: PricedWrite[] = [];
+    let batchBytes = 0;
+    let promisedBytes = 0;
+    for (const write of writes) {
+      const verdict = batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost) : 'wait';
+      if (verdict === 'go' || (verdict === 'full' && this.#isLeftToLog(write))) {
+        const sizeBytes = driver.isLeader ? write.cost.sizeBytes : 0;
+        room.promise(sizeBytes);
+        promisedBytes += sizeBytes;
+        batchBytes += write.entry.length;
+        batch.push(write);
+      } else if (verdict === 'wait' || write.refuse === undefined) this.#keep(write);
+      else
+        write.refuse(
+          new EtcdError('NoSpace', verdict === 'full' ? this.#shortage.reason : TOO_LARGE),
+        );
+    }
+    if (batch.length === 0) return;
+    try {
+      this.#propose(promisedBytes, () => driver.propose(batch.map(({ entry }) => entry)));
+    } catch (error) {
+      if (!(error instanceof ProposalDroppedError)) throw error;
+      for (const write of batch) this.#keep(write);
+    }
+  }
+
+  #decide({ sizeBytes, work }: Cost): 'go' | 'wait' | 'full' | 'too large' {
+    const { room, driver } = this.#dependencies;
+    const { reason, isHandingOver, isExhausted } = this.#shortage;
+    if (work === 'put' && reason !== undefined) return isHandingOver ? 'wait' : 'full';
+    if (work === undefined || !driver.isLeader) return 'go';
+    // A put may begin at the border of its room, or small ones would keep a large one out for ever.
+    if (work === 'put' && room.leftFor('put') <= 0) return 'wait';
+    const floor = work === 'put' ? 'catchUp' : 'deletion';
+    if (sizeBytes <= room.leftFor(floor)) return 'go';
+    if (sizeBytes <= room.measuredFor(floor)) return 'wait';
+    this.wantedBytes = Math.max(this.wantedBytes, sizeBytes);
+    return isExhausted ? 'too large' : 'wait';
+  }
+
+  /** Only the log can answer another member's put: the alarm refuses it there, or the next leader decides. */
+  #isLeftToLog({ refuse, cost }: PricedWrite): boolean {
+    const { room, driver, alarms } = this.#dependencies;
+    if (refuse !== undefined) return false;
+    if (!driver.isLeader) return true;
+    return alarms.isRaised(AlarmType.noSpace) && cost.sizeBytes <= room.leftFor('deletion');
+  }
+
+  #keep(write: PricedWrite): void {
+    if (write.refuse === undefined && this.#waitingBytes > this.#maxBytes) return;
+    this.#waiting.push(write);
+    this.#waitingBytes += write.entry.length + ENTRY_OVERHEAD_BYTES;
+  }
+
+  #propose(promisedBytes: number, propose: () => void): void {
+    try {
+      propose();
+    } catch (error) {
+      this.#dependencies.room.promise(-promisedBytes);
+      throw error;
+    }
+  }
+}
