@@ -23,6 +23,8 @@ import * as revisionKey from '../../src/mvcc/revision-key.js';
 import { type PeerTransportOptions, toSettings } from '../../src/peer/options.js';
 import * as sender from '../../src/peer/snapshot-sender.js';
 import * as follow from '../../src/recovery/backup/standby/follow.js';
+import * as raftNode from '../../src/server/raft-node.js';
+import * as gate from '../../src/server/replication/append-gate.js';
 import * as diskLog from '../../src/server/replication/disk-log.js';
 import * as truncator from '../../src/server/replication/log-truncator.js';
 import * as revisionTimes from '../../src/server/services/revision-times.js';
@@ -32,7 +34,6 @@ import * as outgoing from '../../src/server/snapshots/outgoing-snapshots.js';
 import * as donor from '../../src/server/snapshots/state-donor.js';
 import * as peerRooms from '../../src/server/space/peer-rooms.js';
 import * as quota from '../../src/server/state/quota.js';
-import * as backend from '../../src/storage/backend/backend.js';
 import * as database from '../../src/storage/backend/database.js';
 import * as defragment from '../../src/storage/backend/defragment.js';
 import * as deletedKeys from '../../src/storage/backend/deleted-keys.js';
@@ -42,6 +43,7 @@ import * as openStore from '../../src/storage/backend/open-store.js';
 import * as revisionBatch from '../../src/storage/backend/revision-batch.js';
 import * as space from '../../src/storage/backend/space.js';
 import * as tableGroups from '../../src/storage/backend/table-groups.js';
+import * as views from '../../src/storage/backend/views.js';
 import { LEAVES_FREE_BYTES, type Work } from '../../src/storage/space-budget.js';
 import * as wal from '../../src/storage/wal/wal.js';
 import { count, flag, size, time } from './limits.js';
@@ -64,6 +66,8 @@ async function loadInSmallContainer() {
   try {
     return {
       clientLimits: await load<typeof clientLimits>('base/client-limits'),
+      gate: await load<typeof gate>('server/replication/append-gate'),
+      raftNode: await load<typeof raftNode>('server/raft-node'),
       listViews: await load<typeof listViews>('mvcc/list-views'),
       openStore: await load<typeof openStore>('storage/backend/open-store'),
       truncator: await load<typeof truncator>('server/replication/log-truncator'),
@@ -119,7 +123,7 @@ const databaseBounds = (small: Small): Bound[] => [
   [
     'the list of deleted revisions',
     `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES)}. A compaction can exceed that by what it takes from the index`,
-    `\`SpaceReclaimer\`; a start at ${backend.LONG_LIST_FACTOR} times the limit`,
+    `\`SpaceReclaimer\`; a start at ${oldLayouts.LONG_LIST_FACTOR} times the limit`,
     'reserve; the excess is memory',
   ],
   [
@@ -155,7 +159,7 @@ const databaseBounds = (small: Small): Bound[] => [
   [
     'each manifest and `LOG`',
     `${size(levelDatabase.DEFAULT_MANIFEST_GROWTH_BYTES)} of growth, and about five times that`,
-    `\`OpenStore\` reopens that LevelDB. A start shortens a manifest that is ${size(oldLayouts.LONG_MANIFEST_BYTES)} longer than its tables need`,
+    `\`OpenStore\` reopens that LevelDB; new views wait ${time(views.VIEW_WAIT_MS.first)} to ${time(views.VIEW_WAIT_MS.max)} for open ones. A start shortens a manifest that is ${size(oldLayouts.LONG_MANIFEST_BYTES)} longer than its tables need`,
     'plan',
   ],
   ['`*.log.broken`', 'those of one power failure', '`repairLogs`', 'plan'],
@@ -195,20 +199,20 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'entries that are not applied, in memory and at a start',
-    '1/32 of the memory, at most 1 GiB, and one append more; on a leader 48 MiB',
-    '`AppendQueue`, Raft',
+    `${share(small.gate.MAX_UNAPPLIED_BYTES)}, at most ${size(gate.MAX_UNAPPLIED_BYTES)}, and one append more. Uncommitted ones of earlier terms may exceed that. On a leader ${size(raftNode.MAX_UNCOMMITTED_BYTES)} uncommitted`,
+    '`AppendGate`, Raft',
     'reserve',
   ],
   [
-    'entries in flight to a follower',
-    "32 MiB, at most 1/32 of the leader's memory",
+    'entries in flight to a follower, at the leader',
+    `${size(raftNode.MAX_INFLIGHT_BYTES)}, at most ${share(small.raftNode.MAX_INFLIGHT_BYTES)}`,
     'Raft',
     'reserve',
   ],
   [
-    'entries that arrive while a snapshot is loaded',
-    '256 MiB, at most 1/8 of the memory',
-    '`AppendQueue`',
+    'appends that wait for room',
+    `${size(gate.MAX_WAITING_APPEND_BYTES)} and one append; the rest stays in the socket or is dropped`,
+    '`AppendGate`',
     'reserve',
   ],
   [

@@ -10,7 +10,6 @@ import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
 import { makeDurableDirectory } from '../make-directory.js';
-import { addChecksums } from './add-checksums.js';
 import type { BucketName } from './buckets.js';
 import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
@@ -26,6 +25,7 @@ import type { FrozenState } from './frozen-state.js';
 import type { StoreRange } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
+import { OLD_LAYOUTS } from './old-layouts.js';
 import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
@@ -35,9 +35,6 @@ import type { SplitDatabase } from './split-database.js';
 import type { RecordRun } from './write-buffer.js';
 
 export type { BackendOptions };
-
-/** A start shortens a list of deleted records that has this many times its limit. */
-export const LONG_LIST_FACTOR = 8;
 
 export interface BackendDependencies {
   readonly clock: Clock;
@@ -141,14 +138,13 @@ export class Backend {
     }
   }
 
-  /** Early 0.3.0 may have left a list of any length. With such a one, the index and the caches may not fit into memory. */
   async #shortenLongList(): Promise<void> {
-    const { listBytes, listLimitBytes } = this.space;
-    if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;
+    const { listBytes } = this.space;
+    if (!OLD_LAYOUTS.longList.isIn(this.space)) return;
     this.#logger.info('shortening the list of compacted revisions before the start', {
       'size-bytes': listBytes,
     });
-    await this.space.shortenList((LONG_LIST_FACTOR * listLimitBytes) / 2);
+    await OLD_LAYOUTS.longList.repair(this.space);
     await this.flush();
   }
 
@@ -451,7 +447,12 @@ export class Backend {
     };
     assertCurrent();
     const scan = (range: ScanRange) => this.scan('key', range);
-    return addChecksums({ database, queue: this.#store.queue, scan, assertCurrent });
+    return OLD_LAYOUTS.bareRecords.repair({
+      database,
+      queue: this.#store.queue,
+      scan,
+      assertCurrent,
+    });
   }
 
   /**

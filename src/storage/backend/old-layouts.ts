@@ -24,6 +24,14 @@ const OLD_LIVE_KEY = Buffer.concat([Buffer.from([OLD_LOCAL_PREFIX]), LIVE_KEY]);
 export const LONG_MANIFEST_BYTES = 2 << 20;
 /** More than the manifest needs for a table of revisions. */
 const MANIFEST_BYTES_PER_TABLE = 128;
+/** A start shortens a list of deleted records that has this many times its limit. */
+export const LONG_LIST_FACTOR = 8;
+
+interface DeletedList {
+  readonly listBytes: number;
+  readonly listLimitBytes: number;
+  shortenList(targetBytes: number): Promise<void>;
+}
 
 /** Without `isIn` or `find`, the repair itself looks whether there is work. */
 interface OldLayout {
@@ -68,4 +76,10 @@ export const OLD_LAYOUTS = {
   wideTables: { lastVersion: 'early 0.3.0', isIn: needsCuts, repair: cutTables },
   /** Tables overlap, as those pieces do, and the disk has no room for them twice. A start merges them. */
   overlappingTables: { lastVersion: 'early 0.3.0', isIn: needsMerges, repair: mergeGroups },
+  /** The list of deleted revisions is so long that the index and the caches may not fit into memory. A start shortens it. */
+  longList: {
+    lastVersion: 'early 0.3.0',
+    isIn: (list: DeletedList) => list.listBytes > LONG_LIST_FACTOR * list.listLimitBytes,
+    repair: (list: DeletedList) => list.shortenList((LONG_LIST_FACTOR * list.listLimitBytes) / 2),
+  },
 } as const satisfies Record<string, OldLayout>;

@@ -13,7 +13,7 @@ import {
 } from './defragment.js';
 import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
-import { removeOldMetadata } from './old-metadata.js';
+import { OLD_LAYOUTS } from './old-layouts.js';
 import type { SplitDatabase } from './split-database.js';
 
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
@@ -134,7 +134,7 @@ export class KeyBucketSpace {
     const regions = await regionsOf(database);
     const steps: (() => Promise<unknown>)[] = [
       ...regions.map((region) => () => this.#rewriteAlone(database, region)),
-      () => removeOldMetadata(database),
+      () => OLD_LAYOUTS.oldMetadata.repair(database),
       () => rewriteMetadata(database),
     ];
     const bytesPerRegion = this.liveBytes / Math.max(1, regions.length);
@@ -180,7 +180,7 @@ export class KeyBucketSpace {
     if (listTableBytes > 2 * this.listBytes + TOLERATED_LIST_TABLE_BYTES) {
       await rewriteMetadata(database, DELETED_KEYS);
     }
-    await removeOldMetadata(database);
+    await OLD_LAYOUTS.oldMetadata.repair(database);
   }
 }
 
