@@ -49,7 +49,7 @@ export interface AppendGateDependencies {
  * 2. What arrives beyond those is dropped. Each append is answered as an empty one at the place where the waiting
  *    ones begin. A rejection would make the leader send everything again at once.
  * 3. When there is room, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
- *    the next one, which follows a heartbeat at the latest.
+ *    an empty one that follows them, and the leader sends them again.
  */
 export class AppendGate {
   readonly #maxUnappliedBytes: number;
@@ -59,6 +59,8 @@ export class AppendGate {
   #waitingBytes = 0;
   /** The highest commit index that their sender has reported. */
   #commit = 0;
+  /** The end of the last append that was dropped. */
+  #dropped: Pick<Message, 'index' | 'logTerm'> | undefined;
 
   constructor(options: AppendGateOptions, dependencies: AppendGateDependencies) {
     this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
@@ -75,10 +77,10 @@ export class AppendGate {
         return;
       }
       if (first !== undefined) this.#open(first);
-      first = append;
+      first = this.#newPartOf(append);
+      this.#keep(first);
       driver.outlets.peers.pauseAppends(append.from, true);
-    }
-    this.#keep(append);
+    } else this.#keep(append);
     this.#commit = Math.max(this.#commit, append.commit);
     node.step(createMessage({ ...first, entries: [], commit: this.#commit }));
   }
@@ -97,7 +99,10 @@ export class AppendGate {
     node.step(createMessage({ ...first, commit: this.#commit }));
     this.#waiting.shift();
     this.#waitingBytes -= memoryBytesOf(first.entries);
-    if (this.#waiting.length === 0) this.#open(first);
+    if (this.#waiting.length > 0) return true;
+    if (this.#dropped !== undefined)
+      node.step(createMessage({ ...first, ...this.#dropped, entries: [] }));
+    this.#open(first);
     return true;
   }
 
@@ -120,10 +125,24 @@ export class AppendGate {
     return logTerm < term && applies.index >= node.committedIndex;
   }
 
+  /** Raft commits only up to the place of an append. Entries that it has already would keep their memory. */
+  #newPartOf(append: Message): Message {
+    const entries = this.#dependencies.node.newEntriesOf(append);
+    const known = append.entries.at(-entries.length - 1);
+    return known
+      ? createMessage({ ...append, entries, index: known.index, logTerm: known.term })
+      : append;
+  }
+
   #keep(append: Message): void {
     const end = this.#waiting.at(-1)?.entries.at(-1)?.index ?? append.index;
-    if (append.index !== end || append.entries.length === 0) return;
-    if (this.#waitingBytes > Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes)) return;
+    const last = append.entries.at(-1);
+    if (last === undefined) return;
+    const isFull = this.#waitingBytes > Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes);
+    if (isFull || append.index !== end) {
+      this.#dropped = { index: last.index, logTerm: last.term };
+      return;
+    }
     this.#waiting.push(append);
     this.#waitingBytes += memoryBytesOf(append.entries);
   }
@@ -132,6 +151,7 @@ export class AppendGate {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#commit = 0;
+    this.#dropped = undefined;
     this.#dependencies.driver.outlets.peers.pauseAppends(from, false);
   }
 }

@@ -227,7 +227,8 @@ async function startSlowFollower(cleanup: Cleanup) {
     receive({ type: MessageType.append, index: index - 1, logTerm: 1, entries, commit, term });
     await new Promise((written) => created.wal.sync(written));
   };
-  const acknowledged = (): number => Math.max(...created.sent.map(({ index }) => index));
+  const acknowledged = (): number =>
+    Math.max(...created.sent.map(({ index, reject }) => (reject ? 0 : index)));
   return { ...created, storage, receive, append, acknowledged };
 }
 
@@ -240,7 +241,7 @@ test('a follower takes no more entries while too many wait to be applied', async
   await until(() => applied.length === 7);
   assert.deepEqual([acknowledged(), paused.size], [8, 0]);
   // It asks for the dropped ones only now.
-  await append(21);
+  await until(() => sent.some(({ reject }) => reject));
   assert.deepEqual(
     sent.filter(({ reject }) => reject).map(({ rejectHint }) => rejectHint),
     [8],
