@@ -9,6 +9,8 @@ export type RoomState = (typeof STATES)[number];
 export interface RoomReport {
   readonly state: RoomState;
   readonly appliedIndex: number;
+  /** The largest snapshot that it has room for. */
+  readonly snapshotBytes: number;
 }
 
 /** @throws PeerRequestError */
@@ -16,6 +18,8 @@ export function decodeRoomReport(text: string): RoomReport {
   const fields = objectFields(parseJson(text));
   const state = STATES.find((each) => each === fields.get('state'));
   const appliedIndex = fields.get('appliedIndex');
-  if (state !== undefined && typeof appliedIndex === 'number') return { state, appliedIndex };
+  const snapshotBytes = fields.get('snapshotBytes');
+  if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
+    return { state, appliedIndex, snapshotBytes };
   throw new PeerRequestError('not a report about disks');
 }

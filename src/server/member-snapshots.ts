@@ -160,6 +160,11 @@ export class MemberSnapshots {
     return this.#data.metrics.snapshotsBeingApplied > 0 || this.#truncator.shrink(firstKept);
   }
 
+  /** A member that needs this entry gets a snapshot instead. */
+  forgetEntry(index: number): void {
+    this.#truncator.forgetEntry(index);
+  }
+
   /** Resolves when the WAL files are not in use. Close the scope first. */
   async whenEnded(): Promise<void> {
     await this.#truncator.whenEnded();

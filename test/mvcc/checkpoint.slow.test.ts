@@ -389,9 +389,9 @@ test('compactions go on if no checkpoint can be written, and do not try one each
   await next.stop();
 });
 
-test('a checkpoint leaves the last 64 MiB of the disk, and a stale one gives its room back', async (t) => {
+test('a checkpoint leaves the last 56 MiB of the disk, and a stale one gives its room back', async (t) => {
   const { path, model } = await checkpointedStore(t);
-  const disk = { ...nodeDisk, freeBytes: async () => 64 << 20 };
+  const disk = { ...nodeDisk, freeBytes: async () => 56 << 20 };
   const run = await start(path, model, 20_000, disk);
   run.write(remove('leased'));
   run.write(put('other'));
@@ -406,8 +406,8 @@ test('a checkpoint ends before it has filled the disk', async (t) => {
   const path = join(temporaryDirectory(t), 'store');
   const partBytes = (): number =>
     statSync(`${fileIn(path)}.part`, { throwIfNoEntry: false })?.size ?? 0;
-  let leastFreeBytes = 70 << 20;
-  const disk = { ...nodeDisk, freeBytes: async () => (70 << 20) - partBytes() };
+  let leastFreeBytes = 62 << 20;
+  const disk = { ...nodeDisk, freeBytes: async () => (62 << 20) - partBytes() };
   const run = await start(path, new Model(), NEVER, disk);
   async function* blocks(): AsyncGenerator<Buffer> {
     for (let count = 0; count < 160; count++) {
@@ -416,7 +416,7 @@ test('a checkpoint ends before it has filled the disk', async (t) => {
     }
   }
   await assert.rejects(run.backend.checkpoint.write(blocks()), /too little free space/);
-  assert.ok(leastFreeBytes >= 64 << 20);
+  assert.ok(leastFreeBytes >= 56 << 20);
   assert.equal(partBytes(), 0);
   await run.stop();
 });

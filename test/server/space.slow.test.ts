@@ -41,7 +41,8 @@ async function start(options: SimClusterOptions = {}) {
     ...{ cluster, leader, first, second, clientOf, compact, hasAlarm },
     async shrink(...small: SimMachine[]): Promise<void> {
       for (const { disk } of small) disk.sizeBytes = SMALL_BYTES;
-      await cluster.run(1100);
+      // Until all have measured their disks, and heard of the others'.
+      await cluster.run(2200);
     },
     /** Each of the machines gets so many puts. */
     async write(at: readonly SimMachine[], count: number, keys = Infinity): Promise<void> {
@@ -97,7 +98,9 @@ for (const small of [
       const { cluster, shrink, write, clientOf, hasAlarm, deleteAll, recover } = subject;
       const at = subject[writer];
       await shrink(...small.map((role) => subject[role]));
-      await assert.rejects(write([at], 300), NO_SPACE);
+      // One may be full a little before the others.
+      for (const each of [at, ...cluster.machines])
+        await assert.rejects(write([each], 300), NO_SPACE);
       await cluster.until(hasAlarm);
       await cluster.run(20_000);
       await assert.rejects(write([at], 1), NO_SPACE);
@@ -127,6 +130,38 @@ for (const role of ['leader', 'first'] as const) {
     await recover();
   });
 }
+
+test('a full member that has fallen behind gets a snapshot when the store has become small enough', async () => {
+  const { cluster, leader, first, shrink, write, deleteAll, recover } = await start();
+  await shrink(first);
+  await write([leader], 250);
+  await cluster.run(20_000);
+  await deleteAll(leader);
+  await cluster.settle(leader.server?.backend.defragment() ?? assert.fail());
+  await recover();
+  assert.deepEqual(await cluster.keysAt(first), ['after']);
+});
+
+test('a leader with room puts no more into its log than a quorum can take', async () => {
+  const { cluster, leader, first, second, shrink, write, hasAlarm, deleteAll, recover } =
+    await start();
+  await shrink(first, second);
+  await assert.rejects(write(Array(200).fill(leader), 1), NO_SPACE);
+  await cluster.until(hasAlarm);
+  await deleteAll(leader);
+  await recover();
+});
+
+test('during the alarm, puts at a follower with room stay out of the log', async () => {
+  const { cluster, leader, first, second, shrink, write } = await start();
+  await shrink(leader, first);
+  await assert.rejects(write([second], 300), NO_SPACE);
+  await cluster.run(3000);
+  assert.equal(second.server?.isLeader, false);
+  const index = second.server?.committedIndex;
+  await assert.rejects(write([second], 1), NO_SPACE);
+  assert.equal(second.server?.committedIndex, index);
+});
 
 test('a snapshot that does not fit is refused, and taken when it does', async () => {
   const { cluster, leader, first, shrink, write, deleteAll, recover } = await start({

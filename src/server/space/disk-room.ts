@@ -38,6 +38,8 @@ export class DiskRoom implements AppendRoom {
   followerWork: Extract<Work, 'put' | 'catchUp' | 'deletion'> = 'put';
   /** The size of the leader's append or snapshot that was too large for the disk; 0 if the last one was not. */
   refusedBytes = 0;
+  /** What a leader may have promised to puts, for the sake of its followers' disks. */
+  quorumBytes = Infinity;
   /** What the budget allows the WAL. */
   walAllowanceBytes = Infinity;
   readonly #options: DiskRoomOptions;
@@ -88,7 +90,8 @@ export class DiskRoom implements AppendRoom {
   /** What is left of that. The reserve of puts includes the running rewrite. */
   leftFor(work: Work): number {
     const { promisedBytes, rewritingBytes } = this.#dependencies.backend.space;
-    return this.measuredFor(work) - promisedBytes - (work === 'put' ? 0 : rewritingBytes);
+    if (work === 'put') return Math.min(this.measuredFor(work), this.quorumBytes) - promisedBytes;
+    return this.measuredFor(work) - promisedBytes - rewritingBytes;
   }
 
   /** Whether the disk would have room if the WAL gave up its old files. Disks of one size count as one. */

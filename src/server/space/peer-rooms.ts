@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries, RoomState } from '../../peer/index.js';
+import { LEAVES_FREE_BYTES } from '../../storage/space-budget.js';
 import type { PeerLink } from '../peer-link.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { LogHolds } from '../snapshots/index.js';
@@ -26,6 +27,7 @@ interface Known {
   /** It needs the entries after this one. */
   index: number;
   movedMs: number;
+  snapshotBytes?: number | undefined;
   isAsked?: boolean;
 }
 
@@ -60,6 +62,7 @@ export class PeerRooms {
           (report) => {
             // An etcd does not say, and takes every entry.
             known.state = report?.state ?? 'ample';
+            known.snapshotBytes = report?.snapshotBytes;
             this.#note(known, report?.appliedIndex ?? driver.matchIndex(id));
           },
           () => {
@@ -70,6 +73,10 @@ export class PeerRooms {
           known.isAsked = false;
         });
     }
+  }
+
+  get isAnyTight(): boolean {
+    return [...this.#known.keys()].some((id) => (this.stateOf(id) ?? 'ample') !== 'ample');
   }
 
   isReachable(id: bigint): boolean {
@@ -91,6 +98,21 @@ export class PeerRooms {
       if (canFollow && counts(state)) neededIndex = Math.min(neededIndex, index);
     }
     return neededIndex;
+  }
+
+  /** What a member can still take if it must; infinite unless it is known to be short of room. */
+  reserveOf(id: bigint): number {
+    const { state = 'ample', snapshotBytes = 0 } = this.#known.get(id) ?? {};
+    return state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put);
+  }
+
+  /** The full members that have fallen behind and stand still, but have room for a snapshot of this size. */
+  stuckWithRoomFor(sizeBytes: number): bigint[] {
+    const nowMs = this.#dependencies.clock.nowMs();
+    return [...this.#known].flatMap(([id, { movedMs, snapshotBytes = 0 }]) => {
+      const isStuck = this.stateOf(id) === 'full' && nowMs - movedMs >= WAL_PATIENCE_MS;
+      return isStuck && sizeBytes < snapshotBytes ? [id] : [];
+    });
   }
 
   /** Until it answers, a member may need all of the log. */

@@ -25,6 +25,8 @@ const IDLE_CHECK_MS = 1000;
 export const FULL_AFTER_MS = 1500;
 /** A WAL that is over its allowance shrinks by one of so many files at a time. */
 const WAL_STEPS = 4;
+/** The share of the followers' reserves that puts under way may take. */
+const UNDER_WAY_SHARE = 0.25;
 
 export interface SpaceMonitorOptions {
   readonly memberId: bigint;
@@ -47,14 +49,15 @@ export interface SpaceMonitorDependencies {
     | 'transferLeader'
     | 'propose'
     | 'process'
+    | 'reportUnreachable'
   >;
   readonly wal: Pick<Wal, 'sizeBytes' | 'segmentSizeBytes' | 'limitSegments' | 'indexToShrinkTo'>;
-  readonly snapshots: Pick<MemberSnapshots, 'shrinkLog'>;
+  readonly snapshots: Pick<MemberSnapshots, 'shrinkLog' | 'forgetEntry'>;
   readonly etcdRollback: Pick<EtcdRollback, 'isOpen'>;
   readonly store: Pick<MvccStore, 'isFreeing' | 'freeSpace'>;
-  readonly backend: Pick<Backend, 'space' | 'consistentIndex' | 'openViewCount'>;
+  readonly backend: Pick<Backend, 'space' | 'consistentIndex' | 'openViewCount' | 'sizeBytes'>;
   readonly cluster: Pick<Cluster, 'votingMembers'>;
-  readonly alarms: Pick<Alarms, 'has'>;
+  readonly alarms: Pick<Alarms, 'has' | 'isRaised'>;
   /** Raises the NOSPACE alarm. */
   readonly owner: { spaceExceeded(): Promise<void> };
 }
@@ -94,9 +97,9 @@ export class SpaceMonitor {
   }
 
   start(): void {
-    const { scope, room } = this.#dependencies;
+    const { scope, room, alarms } = this.#dependencies;
     // A restart does not end the alarm. The first check corrects this if it was raised for a quota.
-    this.#isFull = this.#hasAlarm;
+    this.#isFull = alarms.has({ memberId: this.#options.memberId, type: AlarmType.noSpace });
     room.onStale = () => this.#checks.wake();
     scope.setInterval(() => {
       if (!this.#checks.isAwake) this.#check();
@@ -106,10 +109,11 @@ export class SpaceMonitor {
 
   /** Only a member that is short of room asks, so a leader then looks at all of them. */
   answer(): RoomReport {
-    const { driver, backend } = this.#dependencies;
+    const { driver, backend, room } = this.#dependencies;
     this.#isAsked = driver.isLeader;
     if (this.#isAsked) this.#checks.wake();
-    return { state: this.#state, appliedIndex: backend.consistentIndex };
+    const snapshotBytes = Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion'));
+    return { state: this.#state, appliedIndex: backend.consistentIndex, snapshotBytes };
   }
 
   /** Whether full disks leave no quorum for puts. */
@@ -126,21 +130,29 @@ export class SpaceMonitor {
   /** Why this member takes no puts, which etcd's error does not say; undefined if it does. */
   get explanation(): string | undefined {
     if (this.#isFull) return "this member's disk is full";
-    return this.#dependencies.driver.isLeader && this.lacksQuorum
-      ? 'the disks of other members are full'
-      : undefined;
+    // A follower's puts would be refused in the log, which the full members have no room for.
+    const { driver, alarms } = this.#dependencies;
+    const decides = driver.isLeader || alarms.isRaised(AlarmType.noSpace);
+    return decides && this.lacksQuorum ? 'the disks of other members are full' : undefined;
+  }
+
+  /**
+   * The alarm and the deletions follow the puts that are in the log already. So those must fit into the reserves of a
+   * quorum, and leave room for a rewrite.
+   */
+  get #quorumBytes(): number {
+    const { others } = this.#dependencies;
+    const voters = this.#voters;
+    const present = voters.filter((id) => id === this.#options.memberId || others.isReachable(id));
+    const reserves = present
+      .map((id) => others.reserveOf(id))
+      .sort((a, b) => Number(a < b) - Number(a > b));
+    return (reserves[Math.floor(voters.length / 2)] ?? Infinity) * UNDER_WAY_SHARE;
   }
 
   get #state(): RoomState {
     if (this.#isFull) return 'full';
     return this.#dependencies.room.isAmple ? 'ample' : 'tight';
-  }
-
-  get #hasAlarm(): boolean {
-    return this.#dependencies.alarms.has({
-      memberId: this.#options.memberId,
-      type: AlarmType.noSpace,
-    });
   }
 
   get #voters(): bigint[] {
@@ -167,13 +179,18 @@ export class SpaceMonitor {
   }
 
   #act(): void {
-    const { room, others, writes, driver, backend } = this.#dependencies;
+    const { room, others, writes, driver, backend, alarms, logger } = this.#dependencies;
     if (driver.isLeader) room.refusedBytes = 0;
     const wantedBytes = Math.max(room.refusedBytes, writes.wantedBytes);
+    if (wantedBytes > 0 && backend.space.wantedBytes === 0)
+      logger.warn(
+        'a request, the end of a lease or a snapshot is too large for the free disk space',
+      );
     backend.space.wantedBytes = wantedBytes;
+    room.quorumBytes = driver.isLeader ? this.#quorumBytes : Infinity;
     const isShort = room.leftFor('put') <= 0 || wantedBytes > 0 || this.#isFull;
-    const knowsFull = this.#voters.some((id) => others.stateOf(id) === 'full');
-    if (isShort || this.#hasAlarm || knowsFull || this.#isAsked) others.ask();
+    const isAnyTight = isShort || !room.isAmple || this.#isAsked || others.isAnyTight;
+    if (isAnyTight || alarms.isRaised(AlarmType.noSpace)) others.ask();
     this.#isAsked = false;
 
     const isFreeing = [this.#freeWal(), this.#freeStore()].includes(true);
@@ -185,15 +202,17 @@ export class SpaceMonitor {
     const { lacksQuorum } = this;
     if (driver.isLeader && lacksQuorum) this.#raiseAlarm();
     else if (driver.isLeader && isShort) this.#handOver();
+    if (driver.isLeader && isAnyTight) this.#offerSnapshots();
     const reserveWork = lacksQuorum ? 'deletion' : 'catchUp';
     room.followerWork = this.#stuckMs >= 2 * FULL_AFTER_MS && !isFreeing ? reserveWork : 'put';
+    const refusal = this.explanation === undefined ? undefined : this;
     writes.retry({
       isExhausted,
-      reason: this.explanation,
+      refusal,
       isHandingOver: driver.isLeader && !lacksQuorum,
     });
     driver.process();
-    this.#isBusy = isShort || writes.count > 0;
+    this.#isBusy = isShort || refusal !== undefined || writes.count > 0;
     if (this.#isBusy) this.#checks.wake();
   }
 
@@ -206,7 +225,7 @@ export class SpaceMonitor {
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     if (isFull)
-      logger.warn('the disk is full, and puts are refused: free space, or delete keys and compact');
+      logger.warn('the disk is full, and puts are refused: free space or enlarge the volume');
     else logger.info('the disk has room for puts again');
   }
 
@@ -257,6 +276,15 @@ export class SpaceMonitor {
       if (driver.isLeader) driver.propose([Buffer.alloc(0)]);
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
+    }
+  }
+
+  /** A full member cannot reach a deletion through the puts before it. But what is left of the store may fit. */
+  #offerSnapshots(): void {
+    const { others, backend, driver, snapshots } = this.#dependencies;
+    for (const id of others.stuckWithRoomFor(backend.sizeBytes())) {
+      snapshots.forgetEntry((driver.matchIndex(id) ?? 0) + 1);
+      driver.reportUnreachable(id);
     }
   }
 

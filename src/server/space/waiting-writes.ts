@@ -10,7 +10,7 @@ import type { DiskRoom } from './disk-room.js';
 import type { Cost } from './entry-cost.js';
 
 const TOO_LARGE =
-  'the disk has no room for so large a request: delete fewer keys at a time, and compact';
+  'the disk has no room for this request: free space, or delete fewer keys at a time and compact';
 
 export interface WaitingWritesDependencies {
   readonly clock: Clock;
@@ -23,8 +23,8 @@ export interface WaitingWritesDependencies {
 export interface Shortage {
   /** Freeing cannot make more room now. */
   readonly isExhausted: boolean;
-  /** Why no put is taken; undefined if they are. */
-  readonly reason: string | undefined;
+  /** Set if puts were not taken. It says why, for as long as that holds: an alarm may end between two checks. */
+  readonly refusal: { readonly explanation: string | undefined } | undefined;
   /** This leader is full, but the next one will take the puts. */
   readonly isHandingOver: boolean;
 }
@@ -40,7 +40,7 @@ export class WaitingWrites implements WriteRoom {
   readonly #dependencies: WaitingWritesDependencies;
   #waiting: PricedWrite[] = [];
   #waitingBytes = 0;
-  #shortage: Shortage = { isExhausted: false, reason: undefined, isHandingOver: false };
+  #shortage: Shortage = { isExhausted: false, refusal: undefined, isHandingOver: false };
   /** The size of the largest waiting write that is too large for the disk; 0 if there is none. */
   wantedBytes = 0;
 
@@ -56,7 +56,7 @@ export class WaitingWrites implements WriteRoom {
 
   ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
     const { room, driver } = this.#dependencies;
-    if (this.#shortage.reason !== undefined) return false;
+    if (this.#shortage.refusal !== undefined) return false;
     // A follower counts its entries when they come back from the leader.
     const sizeBytes = driver.isLeader ? room.sizeOf(entries) : 0;
     if (driver.isLeader && sizeBytes > room.leftFor('put')) return false;
@@ -87,8 +87,10 @@ export class WaitingWrites implements WriteRoom {
     const batch: PricedWrite[] = [];
     let batchBytes = 0;
     let promisedBytes = 0;
+    const reason = this.#shortage.refusal?.explanation;
     for (const write of writes) {
-      const verdict = batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost) : 'wait';
+      const verdict =
+        batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason !== undefined) : 'wait';
       if (verdict === 'go' || (verdict === 'full' && this.#isLeftToLog(write))) {
         const sizeBytes = driver.isLeader ? write.cost.sizeBytes : 0;
         room.promise(sizeBytes);
@@ -96,10 +98,7 @@ export class WaitingWrites implements WriteRoom {
         batchBytes += write.entry.length;
         batch.push(write);
       } else if (verdict === 'wait' || write.refuse === undefined) this.#keep(write);
-      else
-        write.refuse(
-          new EtcdError('NoSpace', verdict === 'full' ? this.#shortage.reason : TOO_LARGE),
-        );
+      else write.refuse(new EtcdError('NoSpace', verdict === 'full' ? reason : TOO_LARGE));
     }
     if (batch.length === 0) return;
     try {
@@ -110,10 +109,10 @@ export class WaitingWrites implements WriteRoom {
     }
   }
 
-  #decide({ sizeBytes, work }: Cost): 'go' | 'wait' | 'full' | 'too large' {
+  #decide({ sizeBytes, work }: Cost, isFull: boolean): 'go' | 'wait' | 'full' | 'too large' {
     const { room, driver } = this.#dependencies;
-    const { reason, isHandingOver, isExhausted } = this.#shortage;
-    if (work === 'put' && reason !== undefined) return isHandingOver ? 'wait' : 'full';
+    const { isHandingOver, isExhausted } = this.#shortage;
+    if (work === 'put' && isFull) return isHandingOver ? 'wait' : 'full';
     if (work === undefined || !driver.isLeader) return 'go';
     // A put may begin at the border of its room, or small ones would keep a large one out for ever.
     if (work === 'put' && room.leftFor('put') <= 0) return 'wait';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
-import { roomGuard, roomIn } from '../free-bytes.js';
+import { ROOM_STEP_BYTES, roomGuard, roomIn } from '../free-bytes.js';
 import { writeBlocks } from '../write-blocks.js';
 import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
@@ -104,7 +104,8 @@ export class CheckpointFile {
 
   async *#whileRoom(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const take = roomGuard(
-      () => roomIn(this.#disk, this.#directory, 'optional'),
+      // The writer may still hold the blocks of the last step.
+      async () => (await roomIn(this.#disk, this.#directory, 'optional')) - ROOM_STEP_BYTES,
       () => new Error(`${this.#directory} has too little free space`),
     );
     for await (const block of blocks) {

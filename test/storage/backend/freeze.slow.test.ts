@@ -316,7 +316,7 @@ async function keysInTwoTables(path: string): Promise<string[]> {
 describe('on a disk that is almost full a frozen state', () => {
   it('writes nothing, and shows the same', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
-    const backend = await openAt(path, new RoomyDisk(255 << 20).disk);
+    const backend = await openAt(path, new RoomyDisk(15 << 20).disk);
     test.after(() => backend.close());
     await fill(backend, 0, 5000);
     await backend.writeTables();
@@ -349,7 +349,7 @@ describe('on a disk that is almost full a frozen state', () => {
 
   const unknownRoom = { ...nodeDisk, freeBytes: () => Promise.reject(new Error('ENOSYS')) };
   const withTables = {
-    'once there is room for them': new RoomyDisk(256 << 20).disk,
+    'once there is room for them': new RoomyDisk(16 << 20).disk,
     'where the system does not tell the room': unknownRoom,
   };
   for (const [where, disk] of Object.entries(withTables)) {

@@ -195,7 +195,7 @@ describe('repair', () => {
 
   for (const [title, freeBytes, suffixes] of [
     ['keeps only the newest copy', 1e9, ['', '.broken']],
-    ['leaves the last 64 MiB of the disk', 64 << 20, ['']],
+    ['leaves the last 56 MiB of the disk', 56 << 20, ['']],
   ] as const) {
     it(title, async () => {
       const log = await writeLog();
