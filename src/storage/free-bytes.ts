@@ -39,6 +39,24 @@ export function roomGuard(
   };
 }
 
+/** The blocks of a file in this directory, for as long as `work` has room for them. */
+export async function* whileRoom<Block extends Uint8Array>(
+  blocks: AsyncIterable<Block> | Iterable<Block>,
+  disk: Disk,
+  directory: string,
+  work: Work,
+): AsyncGenerator<Block> {
+  const take = roomGuard(
+    // The writer may still hold the blocks of the last step.
+    async () => (await roomIn(disk, directory, work)) - ROOM_STEP_BYTES,
+    () => new Error(`${directory} has too little free space`),
+  );
+  for await (const block of blocks) {
+    await take(block.length);
+    yield block;
+  }
+}
+
 /**
  * The free space in a directory; infinite if it is unknown. A report of 0 need not be true: some file systems of FUSE
  * never report more, and ext4 has a reserve for root. A write shows whether it is.

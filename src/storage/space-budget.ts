@@ -6,7 +6,7 @@ const MIB = 2 ** 20;
 export const LEAVES_FREE_BYTES = {
   /** The alarm, a truncation that frees WAL files, or a cut at a start. */
   rescue: 4 * MIB,
-  /** A rewrite whose size is known exactly. LevelDB can still write its memtables. */
+  /** A rewrite whose size is known exactly, or a file of the backup. LevelDB can still write its memtables. */
   table: 8 * MIB,
   /** A deletion or a received snapshot. A region that is nearly dead can still be rewritten. */
   deletion: 12 * MIB,

@@ -97,7 +97,7 @@ const leaves = (work: Work): string => size(LEAVES_FREE_BYTES[work]);
 
 const WORK: Record<Work, string> = {
   rescue: 'the alarm, a truncation that frees WAL files, a cut at a start',
-  table: 'a rewrite whose size was counted exactly',
+  table: 'a rewrite whose size was counted exactly, a file in a backup directory',
   deletion: 'a deletion, a received snapshot',
   rewrite: 'any other rewrite, a reopening',
   catchUp: 'the puts that a full follower takes to reach a later compaction',

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import { type Disk, type DiskFile, hasCode } from '../../storage/disk.js';
+import { whileRoom } from '../../storage/free-bytes.js';
 import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError, MissingFileError } from '../errors.js';
@@ -60,7 +61,8 @@ export class DirectoryStorage implements BackupStorage {
     const part = path + PART_SUFFIX;
     const file = await this.#create(part);
     try {
-      await writeBlocks(file, content);
+      // The directory may share its disk with the member, which must still be able to write.
+      await writeBlocks(file, whileRoom(content, this.#disk, this.#root, 'table'));
     } catch (error) {
       await file.close();
       await this.#disk.removeTree(part);

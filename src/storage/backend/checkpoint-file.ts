@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
-import { ROOM_STEP_BYTES, roomGuard, roomIn } from '../free-bytes.js';
+import { whileRoom } from '../free-bytes.js';
 import { writeBlocks } from '../write-blocks.js';
 import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
@@ -93,24 +93,13 @@ export class CheckpointFile {
     }
     try {
       const file = await this.#disk.open(partPath, 'create');
-      await writeBlocks(file, this.#whileRoom(frames())).finally(() => file.close());
+      const content = whileRoom(frames(), this.#disk, this.#directory, 'optional');
+      await writeBlocks(file, content).finally(() => file.close());
       await this.#seal(sealOf(sizeBytes, crc));
       await this.#disk.rename(partPath, this.#path);
     } catch (error) {
       await this.#disk.removeTree(partPath).catch(() => {});
       throw error;
-    }
-  }
-
-  async *#whileRoom(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const take = roomGuard(
-      // The writer may still hold the blocks of the last step.
-      async () => (await roomIn(this.#disk, this.#directory, 'optional')) - ROOM_STEP_BYTES,
-      () => new Error(`${this.#directory} has too little free space`),
-    );
-    for await (const block of blocks) {
-      await take(block.length);
-      yield block;
     }
   }
 
