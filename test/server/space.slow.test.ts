@@ -163,6 +163,20 @@ test('during the alarm, puts at a follower with room stay out of the log', async
   assert.equal(second.server?.committedIndex, index);
 });
 
+test('a full follower keeps the room for a rewrite while a reader keeps its tables', async () => {
+  const { cluster, leader, first, second, write } = await start();
+  const view = await cluster.settle(first.server?.backend.view() ?? assert.fail());
+  first.disk.freeBytes = 20 << 20;
+  await cluster.run(2200);
+  await write([leader], 5);
+  const revision = first.server?.store.revision;
+  second.kill();
+  await cluster.run(10_000);
+  assert.equal(first.server?.store.revision, revision);
+  await view.close();
+  await cluster.until(() => first.server?.store.revision === Number(revision) + 5);
+});
+
 test('a snapshot that does not fit is refused, and taken when it does', async () => {
   const { cluster, leader, first, shrink, write, deleteAll, recover } = await start({
     server: { snapshotCount: 20, snapshotCatchupEntries: 1 },

@@ -203,7 +203,8 @@ export class SpaceMonitor {
     if (driver.isLeader && lacksQuorum) this.#raiseAlarm();
     else if (driver.isLeader && isShort) this.#handOver();
     if (driver.isLeader && isAnyTight) this.#offerSnapshots();
-    const reserveWork = lacksQuorum ? 'deletion' : 'catchUp';
+    // When a reader ends there will be something to free, and that needs the room.
+    const reserveWork = lacksQuorum && backend.openViewCount === 0 ? 'deletion' : 'catchUp';
     room.followerWork = this.#stuckMs >= 2 * FULL_AFTER_MS && !isFreeing ? reserveWork : 'put';
     const refusal = this.explanation === undefined ? undefined : this;
     writes.retry({
