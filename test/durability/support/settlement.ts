@@ -115,7 +115,7 @@ export class Settlement {
 
   /**
    * The operation without an answer that this revision must come from, if it is one. Deletes tell not
-   * who made them; whoever was sent after the revision was seen did not.
+   * who made them; whoever was sent after the revision was seen, or a later one acknowledged, did not.
    */
   private unknownBehind({ revision, changes, seenAtMs }: Revision): WriteOperation | undefined {
     const token = changes.find((change) => change.stored !== undefined)?.stored?.token;
@@ -126,7 +126,13 @@ export class Settlement {
           operation.outcome === 'unknown' &&
           operation.sentAtMs < seenAtMs &&
           isDeleteOnly(operation) &&
-          expectedKeys(this.state, operation).join() === keys,
+          expectedKeys(this.state, operation).join() === keys &&
+          !this.unsettled.some(
+            (other) =>
+              other.outcome === 'acknowledged' &&
+              other.revision >= revision &&
+              other.answeredAtMs < operation.sentAtMs,
+          ),
       );
     }
     const operation = this.byToken.get(token);
