@@ -1,6 +1,10 @@
 import type { KvorumServer } from '../server/index.js';
-import { LEAVES_FREE_BYTES } from '../storage/space-budget.js';
 import { anyOf, type Found, sizeText } from './catalog.js';
+
+/** One WAL file. */
+const FULL_BYTES = 64e6;
+/** Room for the next WAL files, and for a merge of LevelDB's tables. */
+const RESERVE_BYTES = 256e6;
 
 /** The free space on the disks of the store and the WAL. */
 export class FreeSpace {
@@ -17,9 +21,8 @@ export class FreeSpace {
 
   async sample(): Promise<void> {
     const { options, backend, disk } = this.#server;
-    const { besideReader: roomBytes, optional: fullBytes } = LEAVES_FREE_BYTES;
-    const wanted = new Map(options.walDir === '' ? [] : [[options.walDir, roomBytes]]);
-    wanted.set(options.dataDir, roomBytes + backend.sizeInUseBytes());
+    const wanted = new Map(options.walDir === '' ? [] : [[options.walDir, RESERVE_BYTES]]);
+    wanted.set(options.dataDir, RESERVE_BYTES + backend.sizeInUseBytes());
     const full: string[] = [];
     const low: string[] = [];
     for (const [directory, wantedBytes] of wanted) {
@@ -27,7 +30,7 @@ export class FreeSpace {
       const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       if (freeBytes >= wantedBytes) continue;
       const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
-      (freeBytes < fullBytes ? full : low).push(text);
+      (freeBytes < FULL_BYTES ? full : low).push(text);
     }
     this.#found = { disk_full: anyOf(full), disk_low: anyOf(low) };
   }

@@ -175,7 +175,7 @@ test('a disk is slow', async () => {
 test('a disk fills up, which is logged once', async () => {
   const { cluster, finds, logged } = await start(ONE);
   cluster.a.disk.freeBytes = 200e6;
-  assert.match(await finds(['disk_low']), /has 200 MB free, and should have 268 MB/);
+  assert.match(await finds(['disk_low']), /has 200 MB free, and should have 256 MB/);
   await cluster.run(20_000);
   assert.equal(logged.length, 1);
   cluster.a.disk.freeBytes = 55e6;
