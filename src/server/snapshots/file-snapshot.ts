@@ -110,10 +110,10 @@ export async function stageFiles(
   stream: AsyncIterable<Buffer>,
   directory: string,
   { index, term, confState }: ExpectedPosition,
-  { disk, clock, logger }: ConvertDependencies,
+  { disk, clock, logger, takeRoom }: ConvertDependencies,
 ): Promise<void> {
   await disk.makeDirectory(directory);
-  await unpackFiles(stream, directory, { disk, clock });
+  await unpackFiles(stream, directory, { disk, clock, takeRoom });
   const backend = await Backend.open({ path: directory }, { clock, logger, disk });
   try {
     if (backend.consistentIndex !== index) {

@@ -11,6 +11,13 @@ export const BUFFERS = 3;
 /** A table ends a little after 8 MiB at most, unless it holds one huge batch. */
 export const MAX_BUFFERED_BYTES = 12 << 20;
 
+export interface IncomingFilesDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** Rejects if the disk has no room for so many more bytes. */
+  readonly takeRoom?: ((sizeBytes: number) => Promise<void>) | undefined;
+}
+
 const isTable = (path: string): boolean => path.endsWith('.ldb');
 
 /**
@@ -22,10 +29,14 @@ const isTable = (path: string): boolean => path.endsWith('.ldb');
 export class IncomingFiles {
   readonly #disk: Disk;
   readonly #clock: Clock;
+  readonly #takeRoom: IncomingFilesDependencies['takeRoom'];
+  /** Of the files that are being written. The free space may not show them yet. */
+  #writingBytes = 0;
   /** Oldest first. Each gives its buffer back when its file is durable. */
   readonly #writing: Promise<Buffer>[] = [];
 
-  constructor({ disk, clock }: { readonly disk: Disk; readonly clock: Clock }) {
+  constructor({ disk, clock, takeRoom }: IncomingFilesDependencies) {
+    this.#takeRoom = takeRoom;
     this.#disk = disk;
     this.#clock = clock;
   }
@@ -47,6 +58,8 @@ export class IncomingFiles {
     for await (const piece of content) filledBytes += piece.copy(buffer, filledBytes);
     const bytes = buffer.subarray(0, filledBytes);
     if (isTable(path)) await this.#verify(path, bytes);
+    this.#writingBytes += filledBytes;
+    await this.#takeRoom?.(this.#writingBytes);
     const writing = this.#write(path, bytes).then(() => buffer);
     // A later call reports the error.
     writing.catch(() => {});
@@ -71,6 +84,7 @@ export class IncomingFiles {
     const file = await this.#disk.open(path, 'create');
     try {
       await promised((done) => file.write(bytes, bytes.length, 0, done));
+      this.#writingBytes -= bytes.length;
       await promised((done) => file.sync(done));
     } finally {
       await file.close();
