@@ -141,7 +141,9 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
 function areUnrelated(timeline: Timeline | undefined, other: Timeline | undefined): boolean {
   if (timeline === undefined || !other?.id) return false;
   if (continues(timeline, other.id) || continues(other, timeline.id)) return false;
-  return timeline.id !== '' || descendsFrom(timeline, other.id);
+  if (timeline.id !== '' || descendsFrom(timeline, other.id)) return true;
+  // A restore has left the log with which the other goes on.
+  return timeline.ancestors.slice(timeline.continued).some((id) => continues(other, id));
 }
 
 /** The leader's position in a record is a landmark that outlasts the truncation of the WAL. */

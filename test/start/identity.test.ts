@@ -84,6 +84,8 @@ const TABLE: readonly [string, Partial<Position>, Partial<Standing>, ReturnType<
   ['a forced start that we have joined, and not reached yet', { landmarks: at(100), lastIndex: 100 }, { timeline: FORCED, landmarks: at(900, JUMPED) }, 'same'],
   ['our restore', {}, { timeline: RESTORED, landmarks: at(900, JUMPED) }, 'other'],
   ['the cluster that we are restored from', JUST_RESTORED, { timeline: FIRST }, 'other'],
+  ['a forced start of that cluster, between our first leader and our id', { ...JUST_RESTORED, hasHadLeader: true }, { timeline: FORCED, landmarks: at(900, JUMPED), ...says({ hasRemovedAsker: true }) }, 'other'],
+  ['a move of that cluster, at the same moment', { ...JUST_RESTORED, hasHadLeader: true }, { timeline: MOVED, landmarks: at(900, JUMPED) }, 'other'],
   ['our restore, which has begun without us', JUST_RESTORED, { timeline: RESTORED, landmarks: at(900, JUMPED), ...says({ restoredRevision: 77, ...NEVER_SAW_US }) }, 'same'],
   ['the same, under a version that stores no restore', JUST_RESTORED, { timeline: UPGRADED, ...says(NEVER_SAW_US) }, 'same'],
   ['an earlier restore of the same snapshot', JUST_RESTORED, { timeline: RESTORED, landmarks: at(900, JUMPED), ...says({ restoredRevision: 77 }) }, 'same'],
