@@ -1,4 +1,4 @@
-/** Decides how a member starts. It has no effects; docs/internals-start.md lists the plans. */
+/** Decides how a member starts. It has no effects; `prepare.ts` carries the plan out. */
 
 import { unlistedText } from '../base/new-addresses.js';
 import { REMOVED_TEXT } from '../server/errors.js';
@@ -23,19 +23,19 @@ export const PLAN_KINDS = [
   'restart',
   'move',
   'force',
-  'take-over',
-  'found',
+  'take-over', // convert an etcd's data
+  'found', // bootstrap a cluster
   'join',
-  'rejoin',
-  'offer-empty',
+  'rejoin', // ask the running cluster which id this member may use
+  'offer-empty', // propose the empty store as the initial state
   'restore',
   'restore-snapshot',
-  'found-restored',
-  'found-closed',
+  'found-restored', // bootstrap from the state that all have restored
+  'found-closed', // bootstrap with authentication enabled
   'repair-from-log',
   'repair-from-peer',
   'repair-from-backup',
-  'set-aside',
+  'set-aside', // move the data away, and go on without it
   'wait',
   'refuse',
 ] as const;

@@ -4,6 +4,10 @@
  *   npm run test:power
  *   npm run test:power -- --file-system xfs --members 3 --only etcd --rounds 5 --seed 7
  *
+ * A failure shuts down the file systems of all members without flushing their journals. The loop devices keep every
+ * write that has reached them, so a disk that loses its own cache is not covered. The run fails if a phase of
+ * phases.ts is never hit, or if a member replaces its store. trial.ts has the steps and the control.
+ *
  * `--only` takes a name from scenarios.ts. A seed repeats the choices, but not the timing.
  */
 import assert from 'node:assert/strict';

@@ -5,7 +5,7 @@ import { Property } from './support/model/properties.js';
 import { search } from './support/model/search.js';
 import type { Bounds, Bug } from './support/model/state.js';
 
-/** The model of the three departures from etcd's Raft. docs/internals-raft.md lists these bounds too. */
+/** The model of the three departures from etcd's Raft. docs/internals-raft.md explains them. */
 
 const THREE = { voters: 'ABC', entries: 1 };
 
