@@ -32,7 +32,6 @@ const ALLOWED = {
   'peer/connector.ts': ['network'],
   // They open the connections of `peer/connector.ts` and of S3.
   'base/go/net.ts': ['network'],
-  'base/go/tunnel.ts': ['network'],
   'base/system-names.ts': ['disk', 'network'],
   // The arguments of the programs.
   'base/byte-text.ts': ['disk'],

@@ -1,6 +1,5 @@
 import { type CallOptions, type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { splitEndpoint } from '../base/go/endpoint.js';
-import { grpcRoutes } from '../base/go/proxy.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { Auth, KV, Watch, type WatchResponse } from '../proto/generated/etcdserverpb.js';
@@ -36,15 +35,12 @@ export class RegistryClient implements Registry {
       'grpc.keepalive_timeout_ms': config.keepaliveTimeoutMs,
     };
     let tls: TlsClient | undefined;
-    const ways = config.endpoints.flatMap((endpoint) => {
-      const server = parseEndpoint(endpoint, usesTls(config));
-      return grpcRoutes(server.target, process.env).map((route) => ({ ...server, route }));
-    });
-    this.#clients = ways.map(({ target, isSecure, route }) => {
-      if (!isSecure) return grpcClient(route, undefined, keepalive);
+    this.#clients = config.endpoints.map((endpoint) => {
+      const { target, isSecure } = parseEndpoint(endpoint, usesTls(config));
+      if (!isSecure) return grpcClient(target, undefined, keepalive);
       tls ??= tlsClientOf(config);
       const dial = tlsDialer(tls, { host: config.serverName || hostOf(target) });
-      return grpcClient(route, dial, keepalive);
+      return grpcClient(target, dial, keepalive);
     });
   }
 

@@ -1,5 +1,4 @@
 import { type Client, type ServiceError, status } from '@grpc/grpc-js';
-import { grpcRoutes } from '../base/go/proxy.js';
 import { grpcClient } from '../transport/grpc-js-client.js';
 import { EXPORT_PATH } from './otlp.js';
 import { type Collector, CollectorUnreachableError } from './span-queue.js';
@@ -16,8 +15,6 @@ const identity = (bytes: Buffer): Buffer => bytes;
 export class GrpcCollector implements Collector {
   readonly #address: string;
   #client: Client | undefined;
-  /** Counts the changes of the route. */
-  #turn = 0;
 
   constructor(address: string) {
     this.#address = address;
@@ -25,16 +22,10 @@ export class GrpcCollector implements Collector {
 
   send(request: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      const routes = grpcRoutes(this.#address, process.env);
       // Throws for an invalid address.
-      this.#client ??= grpcClient(routes[this.#turn % routes.length] ?? routes[0]);
+      this.#client ??= grpcClient(this.#address);
       const options = { deadline: Date.now() + TIMEOUT_MS };
       const answered = (error: ServiceError | null): void => {
-        if (error !== null && UNREACHABLE.has(error.code) && routes.length > 1) {
-          this.close();
-          this.#client = undefined;
-          this.#turn++;
-        }
         if (error === null) resolve();
         else
           reject(

@@ -1,5 +1,6 @@
 /** Clients of grpc-js, which connect directly or through a forward proxy. */
-import type { Socket } from 'node:net';
+import { randomUUID } from 'node:crypto';
+import { createServer, type Socket } from 'node:net';
 import {
   ChannelCredentials,
   Client,
@@ -7,35 +8,58 @@ import {
   credentials,
   type experimental,
 } from '@grpc/grpc-js';
-import { errorText } from '../base/errors.js';
-import type { GrpcRoute } from '../base/go/proxy.js';
-import { askToConnect, tunnelFailure, watchForBytes } from '../base/go/tunnel.js';
+import { backgroundClock } from '../base/clock.js';
+import { DirectFirstDialer } from '../base/direct-first-dialer.js';
+import { resolveAll, within } from '../base/go/net.js';
+import { tunnelProxyFor, watchForBytes } from '../base/go/tunnel.js';
 import { DialerCredentials } from './grpc-js-credentials.js';
 import type { Dialer } from './tls/dialer.js';
 
-/** From the question to the proxy until the server's first byte. Go's client waits as long for a connection. */
-const TUNNEL_TIMEOUT_MS = 20_000;
-
-type Tunnel = NonNullable<GrpcRoute['tunnel']>;
+/** Go's client waits as long for a connection. */
+const DIAL_TIMEOUT_MS = 20_000;
+/** Some proxies grant every tunnel. The next attempt waits until this one is given up. */
+const FIRST_BYTE_TIMEOUT_MS = 5000;
 
 /** Without `dial`, the client uses no TLS. */
-export function grpcClient(route: GrpcRoute, dial?: Dialer, options: ClientOptions = {}): Client {
+export function grpcClient(target: string, dial?: Dialer, given: ClientOptions = {}): Client {
   const inner = dial === undefined ? credentials.createInsecure() : new DialerCredentials(dial);
-  const channel = route.tunnel === undefined ? inner : new TunnelCredentials(route.tunnel, inner);
-  return new Client(route.target, channel, { ...options, ...route.options });
+  const options = { ...given, 'grpc.enable_http_proxy': 0 };
+  const address = target.replace(/^dns:(?!\d+$)\/*/, '');
+  const dialers = dialersFor(address);
+  if (dialers.length === 0) return new Client(target, inner, options);
+  const own = new OwnSocketCredentials(dialers, inner);
+  return new Client(`unix:${own.path}`, own, { ...options, 'grpc.default_authority': address });
+}
+
+/** One for each proxy. If the two cases of the variable differ, etcd takes the upper one, and 0.2.0 the lower. */
+function dialersFor(address: string): DirectFirstDialer[] {
+  if (address.startsWith('unix:') || !URL.canParse(`https://${address}`)) return [];
+  const { hostname, port } = new URL(`https://${address}`);
+  const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) };
+  const { env } = process;
+  const NO_PROXY = env.no_grpc_proxy || [env.NO_PROXY, env.no_proxy].join();
+  const urls = new Set(env.grpc_proxy ? [env.grpc_proxy] : [env.HTTPS_PROXY, env.https_proxy]);
+  const dependencies = { clock: backgroundClock, resolve: resolveAll };
+  return [...urls]
+    .flatMap((HTTPS_PROXY) => tunnelProxyFor('https', target, { HTTPS_PROXY, NO_PROXY }) ?? [])
+    .map((proxy) => ({ target, proxy, proxyTimeoutMs: DIAL_TIMEOUT_MS }))
+    .map((options) => new DirectFirstDialer(options, dependencies));
 }
 
 /**
- * Asks for a tunnel before the inner credentials begin. grpc-js could ask itself, but it prints failures to stderr, and
- * never closes the connection to a silent proxy. Credentials are its only hook that gets the socket.
+ * grpc-js takes no dialer, but its credentials may replace a socket that it has opened. So it opens one to a Unix socket
+ * of this process, which carries no data. On Linux that needs no file.
  */
-class TunnelCredentials extends ChannelCredentials {
-  readonly #tunnel: Tunnel;
+class OwnSocketCredentials extends ChannelCredentials {
+  readonly path = `${process.platform === 'linux' ? '\0' : '/tmp/'}kvorum-${randomUUID()}`;
+  readonly #dialers: readonly DirectFirstDialer[];
   readonly #inner: ChannelCredentials;
+  readonly #listener = createServer((socket) => socket.destroy()).on('error', () => {});
+  #attempts = 0;
 
-  constructor(tunnel: Tunnel, inner: ChannelCredentials) {
+  constructor(dialers: readonly DirectFirstDialer[], inner: ChannelCredentials) {
     super();
-    this.#tunnel = tunnel;
+    this.#dialers = dialers;
     this.#inner = inner;
   }
 
@@ -51,29 +75,30 @@ class TunnelCredentials extends ChannelCredentials {
     ...parameters: Parameters<ChannelCredentials['_createSecureConnector']>
   ): experimental.SecureConnector {
     const inner = this.#inner._createSecureConnector(...parameters);
-    const { proxy, ...server } = this.#tunnel;
-    let isDestroyed = false;
-    // A tunnel that works is left to grpc-js, which lets its calls finish.
+    const destroyed = new AbortController();
+    // A connection that works is left to grpc-js, which lets its calls finish.
     let closeIfSilent = (): void => {};
-    const connect = async (socket: Socket) => {
-      if (isDestroyed) throw new Error('the client is closed');
-      let hasBytes = (): boolean => false;
+    const waitForReady = async (): Promise<void> => {
+      if (!this.#listener.listening)
+        this.#listener.listen({ path: this.path, exclusive: true }).unref();
+    };
+    const connect = async (placeholder: Socket) => {
+      placeholder.destroy();
+      this.#listener.close();
+      const dialer = this.#dialers[this.#attempts++ % this.#dialers.length] as DirectFirstDialer;
+      const socket = await within(DIAL_TIMEOUT_MS, (signal) => dialer.dial(signal), destroyed);
+      const hasBytes = watchForBytes(socket);
       closeIfSilent = () => {
         if (!hasBytes()) socket.destroy(new Error('i/o timeout'));
       };
-      const timer = setTimeout(closeIfSilent, TUNNEL_TIMEOUT_MS).unref();
-      socket.on('error', () => {}).once('close', () => clearTimeout(timer));
-      await askToConnect(socket, proxy, server).catch((error: unknown) => {
-        throw new Error(tunnelFailure(proxy, server, errorText(error)));
-      });
-      hasBytes = watchForBytes(socket);
+      socket.once('close', backgroundClock.setTimeout(closeIfSilent, FIRST_BYTE_TIMEOUT_MS));
       return inner.connect(socket);
     };
     const destroy = (): void => {
-      isDestroyed = true;
+      destroyed.abort(new Error('the client is closed'));
       closeIfSilent();
       inner.destroy();
     };
-    return { ...inner, connect, destroy };
+    return { ...inner, waitForReady, connect, destroy };
   }
 }

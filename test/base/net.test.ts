@@ -155,12 +155,20 @@ describe('a member', () => {
     return { asked, clock, greeting };
   }
 
-  test('asks no proxy for a member that answers or refuses', async (t) => {
+  test('asks no proxy for a member that answers, nor when it has stopped', async (t) => {
     const { asked, greeting } = await setUp(t, 200);
-    const [closed] = await freePorts(1);
-    assert.equal(await greeting(`http://near.test:${await startServer(t)}`), 'direct');
-    await assert.rejects(greeting(`http://near.test:${closed}`), { code: 'ECONNREFUSED' });
+    const member = createServer((socket) => socket.end('direct'));
+    const url = `http://near.test:${await portOf(t, member)}`;
+    assert.equal(await greeting(url), 'direct');
+    member.close();
+    await assert.rejects(greeting(url), { code: 'ECONNREFUSED' });
     assert.deepEqual(asked, []);
+  });
+
+  test('passes a firewall that refuses, and reports the refusal if the proxy fails too', async (t) => {
+    const url = `http://near.test:${await freePorts(1)}`;
+    assert.equal(await (await setUp(t, 200)).greeting(url), 'tunnel');
+    await assert.rejects((await setUp(t, 503)).greeting(url), { code: 'ECONNREFUSED' });
   });
 
   test('reaches any other through the proxy of its scheme', async (t) => {

@@ -5,8 +5,10 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, connect, type Server } from 'node:net';
 import { pipeline } from 'node:stream';
 import { test } from 'node:test';
-import { grpcRoute, proxyFor } from '../../src/base/go/proxy.js';
+import { proxyFor } from '../../src/base/go/proxy.js';
 import { grpcClient } from '../../src/transport/grpc-js-client.js';
+import { setProxyVariables } from '../support/forward-proxy.js';
+import { freePorts } from '../support/ports.js';
 
 test('NO_PROXY takes the forms that Go takes', () => {
   const cases: [list: string, direct: string, proxied: string][] = [
@@ -43,42 +45,45 @@ test('the scheme chooses the variable, upper case first, and a proxy speaks http
   assert.equal(chosen({ all_proxy: 'http://p' }), 'http://p');
 });
 
-test('gRPC follows the same rules, with the proxy for https', () => {
-  for (const name of ['https_proxy', 'grpc_proxy']) {
-    assert.equal(grpcRoute('a.test:1', { [name]: 'p' }).target, 'dns:p:80');
-  }
-  assert.equal(grpcRoute('a.test:1', { HTTPS_PROXY: 'p' }).target, 'a.test:1');
-  assert.equal(grpcRoute('a.test:1', { http_proxy: 'p' }).target, 'a.test:1');
-  for (const target of ['localhost:1', 'unix:/a', 'a.corp.test:1']) {
-    assert.equal(grpcRoute(target, { https_proxy: 'p', NO_PROXY: 'corp.test' }).target, target);
-  }
+test('gRPC takes no proxy for http, and none for an exempt server', (t) => {
+  const isDirect = (target: string): boolean => {
+    const client = grpcClient(target);
+    t.after(() => client.close());
+    return client.getChannel().getTarget().endsWith(target);
+  };
+  setProxyVariables(t, { http_proxy: 'p', NO_PROXY: 'corp.test' });
+  assert.ok(isDirect('a.test:1'));
+  process.env.https_proxy = 'p';
+  assert.ok(!isDirect('a.test:1'));
+  for (const target of ['localhost:1', 'unix:/a', 'a.corp.test:1']) assert.ok(isDirect(target));
 });
 
-test('a gRPC call passes the tunnel of a proxy', async (t) => {
-  const listen = async (server: Server): Promise<number> => {
-    t.after(() => void server.close());
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    return (server.address() as AddressInfo).port;
-  };
-  const seen: unknown[] = [];
-  const port = await listen(
-    createHttp2Server((request, response) => {
-      seen.push(request.authority);
-      response.end();
-    }),
-  );
-  const proxy = createServer().on('connect', ({ url, headers }, socket) => {
-    seen.push(url, headers['proxy-authorization']);
-    socket.write('HTTP/1.1 200 OK\r\n\r\n');
-    pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
+for (const name of ['HTTPS_PROXY', 'https_proxy', 'grpc_proxy']) {
+  test(`the first gRPC call passes the proxy of ${name} if the direct way is refused`, async (t) => {
+    const listen = async (server: Server): Promise<number> => {
+      t.after(() => void server.close());
+      await once(server.listen(0, '127.0.0.1'), 'listening');
+      return (server.address() as AddressInfo).port;
+    };
+    const seen: unknown[] = [];
+    const port = await listen(
+      createHttp2Server((request, response) => {
+        seen.push(request.authority);
+        response.end();
+      }),
+    );
+    const proxy = createServer().on('connect', ({ url, headers }, socket) => {
+      seen.push(url, headers['proxy-authorization']);
+      socket.write('HTTP/1.1 200 OK\r\n\r\n');
+      pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
+    });
+    setProxyVariables(t, { [name]: `u:p%40@127.0.0.1:${await listen(proxy)}` });
+    const target = `0.0.0.0:${await freePorts(1)}`;
+    const client = grpcClient(target);
+    t.after(() => client.close());
+    await new Promise((resolve) =>
+      client.makeUnaryRequest('/a/b', () => Buffer.of(), String, '', resolve),
+    );
+    assert.deepEqual(seen, [target, `Basic ${btoa('u:p@')}`, target]);
   });
-  const route = grpcRoute('a.test:1', {
-    https_proxy: `u:p%40@127.0.0.1:${await listen(proxy)}`,
-  });
-  const client = grpcClient(route);
-  t.after(() => client.close());
-  await new Promise((resolve) =>
-    client.makeUnaryRequest('/a/b', () => Buffer.of(), String, '', resolve),
-  );
-  assert.deepEqual(seen, ['a.test:1', `Basic ${btoa('u:p@')}`, 'a.test:1']);
-});
+}

@@ -47,7 +47,7 @@ const READINGS = [
   ['docs/undo.md'],
   ['docs/witness.md'],
   ['docs/coming-from-etcd.md'],
-  ['docs/install.md', 'docs/cluster.md', 'docs/kubernetes.md'],
+  ['docs/install.md', 'docs/cluster.md', 'docs/proxies.md', 'docs/kubernetes.md'],
 ];
 
 describe('the commands do what they say, line by line, in', { concurrency: true }, () => {

@@ -30,15 +30,26 @@ function connected(port: number): Promise<Endpoint> {
   });
 }
 
-test('grpc-proxy leaves the proxy when the member answers directly', SOON, async (t) => {
+test('grpc-proxy begins each connection with the direct way', SOON, async (t) => {
   const { address, sockets } = await forwardProxy(t, carryTo(await listen(t, createServer())));
   setProxyVariables(t, { HTTPS_PROXY: address });
   const [port = 0] = await freePorts(1);
   const endpoint = await connected(port);
   t.after(() => endpoint.close());
   const member = createServer();
-  await Promise.all([once(member, 'session'), closed(sockets[0]), listen(t, member, port)]);
+  await listen(t, member, port);
+  sockets[0]?.destroy();
+  await once(member, 'session');
   assert.equal(sockets.length, 1);
+});
+
+test('grpc-proxy tries both cases of the variable if they differ', SOON, async (t) => {
+  const upper = await forwardProxy(t, (socket) => socket.end('HTTP/1.1 403 No\r\n\r\n'));
+  const lower = await forwardProxy(t, carryTo(await listen(t, createServer())));
+  setProxyVariables(t, { HTTPS_PROXY: upper.address, https_proxy: lower.address });
+  const [port = 0] = await freePorts(1);
+  (await connected(port)).close();
+  assert.deepEqual([upper.sockets.length, lower.sockets.length], [1, 1]);
 });
 
 test('grpc-proxy gives up a silent proxy when the member answers directly', SOON, async (t) => {
@@ -56,7 +67,7 @@ test('grpc-proxy gives up a silent proxy when the member answers directly', SOON
 
 for (const [name, answer] of Object.entries({ proxy: '', tunnel: GRANTED })) {
   test(`a client that is closed leaves no socket at a silent ${name}`, SOON, async (t) => {
-    const collector = new GrpcCollector('a.test:4317');
+    const collector = new GrpcCollector(`0.0.0.0:${await freePorts(1)}`);
     const events = new EventEmitter();
     const { address, sockets } = await forwardProxy(t, (socket) => {
       socket.once('close', () => events.emit('closed'));
@@ -74,8 +85,8 @@ test('the refusal of a proxy is in the error, and not printed', SOON, async (t) 
   const { address } = await forwardProxy(t, (socket) => socket.end('HTTP/1.1 403 No\r\n\r\n'));
   setProxyVariables(t, { https_proxy: address });
   const { mock } = t.mock.method(console, 'error', () => {});
-  const collector = new GrpcCollector('a.test:4317');
+  const collector = new GrpcCollector(`0.0.0.0:${await freePorts(1)}`);
   t.after(() => collector.close());
-  await assert.rejects(collector.send(Buffer.of()), /does not connect to a.test:4317: .* 403/);
+  await assert.rejects(collector.send(Buffer.of()), /does not connect to 0.0.0.0:\d+: .* 403/);
   assert.equal(mock.callCount(), 0);
 });

@@ -7,9 +7,9 @@ import { type Clock, systemClock } from '../clock.js';
 /** Newer releases of Node.js also take the interval and the number of probes. */
 export const CAN_SPACE_PROBES = Socket.prototype.setKeepAlive.length >= 4;
 /**
- * Silence before the first keepalive probe; in etcd 30 s. An older Node.js gives up 10 s later, so an outage of that
- * length closes the connections that are probed meanwhile. There we probe seldom, but before load balancers forget a
- * silent connection, some of them after 4 minutes.
+ * How long a connection is silent before the first keepalive probe; in etcd 30 s. An older Node.js closes a connection
+ * after only 10 s of unanswered probes. It therefore waits 3 minutes, so that a short outage hits few connections. A
+ * longer wait would let some load balancers forget them.
  */
 export const PROBE_AFTER_MS = CAN_SPACE_PROBES ? 30_000 : 180_000;
 /** A connection survives an outage of four minutes. */
@@ -60,15 +60,19 @@ const HEAD_START_MS = 300;
  * half of a second, and so never reach a distant server whose other address is dead.
  * @throws the error of the first address
  */
-export async function dial(target: TcpTarget, dependencies: DialDependencies): Promise<Socket> {
+export async function dial(
+  target: TcpTarget,
+  dependencies: DialDependencies,
+  open = connectTo,
+): Promise<Socket> {
   const { host, localAddress = '' } = target;
   const { signal, resolve = resolveAll } = dependencies;
-  if (isIP(host) !== 0) return connectTo(target, signal);
+  if (isIP(host) !== 0) return open(target, signal);
   const found = await unlessAborted(resolve(host || 'localhost', isIP(localAddress)), signal);
   const attempts = familiesInTurn(found).map(
     ({ address }): Attempt =>
       (ending) =>
-        connectTo({ ...target, host: address }, ending),
+        open({ ...target, host: address }, ending),
   );
   return firstConnected(attempts, HEAD_START_MS, dependencies);
 }

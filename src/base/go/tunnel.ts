@@ -1,8 +1,15 @@
 /** Connections through a forward proxy, with CONNECT (RFC 9110 §9.3.6). */
-import { type IncomingMessage, request } from 'node:http';
+import { EventEmitter } from 'node:events';
+import type { ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
-import { type DialDependencies, dial, type TcpTarget, unlessAborted } from './net.js';
+import {
+  CAN_SPACE_PROBES,
+  type DialDependencies,
+  dial,
+  probeWhenIdle,
+  type TcpTarget,
+} from './net.js';
 import { proxyFor } from './proxy.js';
 
 const authorityOf = ({ host, port }: TcpTarget): string =>
@@ -24,27 +31,43 @@ export function tunnelProxyFor(
 export const tunnelFailure = (proxy: URL, target: TcpTarget, reason: string): string =>
   `the proxy ${proxy.host} does not connect to ${authorityOf(target)}: ${reason}`;
 
-/** Like Go's gRPC client, this speaks no TLS to the proxy, whatever its URL says. */
-function dialProxy(proxy: URL, target: TcpTarget, dependencies: DialDependencies): Promise<Socket> {
-  const host = proxy.hostname.replace(/^\[|\]$/g, '');
-  const port = Number(proxy.port || (proxy.protocol === 'http:' ? 80 : 443));
-  return dial({ ...target, host, port }, dependencies);
-}
-
-/** Asks a proxy for a connection. Word its errors with {@link tunnelFailure}. */
-export async function tunnel(
+/**
+ * Asks a proxy for a connection. Word its errors with {@link tunnelFailure}. Like Go's gRPC client, this speaks no TLS to
+ * the proxy, so the password in an `https` URL is not sent.
+ */
+export function tunnel(
   proxy: URL,
   target: TcpTarget,
   dependencies: DialDependencies,
 ): Promise<Socket> {
-  const socket = await dialProxy(proxy, target, dependencies);
-  try {
-    await unlessAborted(askToConnect(socket, proxy, target), dependencies.signal);
-    return socket;
-  } catch (error) {
-    socket.destroy();
-    throw error;
-  }
+  const isPlain = proxy.protocol === 'http:';
+  const host = proxy.hostname.replace(/^\[|\]$/g, '');
+  const port = Number(proxy.port || (isPlain ? 80 : 443));
+  const user = Buffer.from(percentDecode(`${proxy.username}:${proxy.password}`)).toString('base64');
+  const headers = isPlain && proxy.username ? { 'Proxy-Authorization': `Basic ${user}` } : {};
+  return dial({ ...target, host, port }, dependencies, async (address, signal) => {
+    const { HttpsProxyAgent } = await import('https-proxy-agent');
+    signal.throwIfAborted();
+    // A socket obeys its signal for life, and ours is aborted when any attempt has won.
+    const asking = new AbortController();
+    const abort = (): void => asking.abort();
+    signal.addEventListener('abort', abort);
+    const options = { ...address, headers, keepAlive: true, noDelay: true, signal: asking.signal };
+    const agent = new HttpsProxyAgent(`http://${authorityOf(address)}`, options);
+    let status = 0;
+    // The library needs a request only to emit events on it.
+    const events = new EventEmitter().on('proxyConnect', ({ statusCode }) => {
+      status = statusCode;
+    });
+    const socket = await agent
+      .connect(events as ClientRequest, { ...target, secureEndpoint: false })
+      .catch((error: unknown) => Promise.reject(signal.reason ?? error))
+      .finally(() => signal.removeEventListener('abort', abort));
+    if (status !== 200) throw new Error(`it answers with status ${status}`);
+    if (CAN_SPACE_PROBES) probeWhenIdle(socket);
+    else socket.setKeepAlive(false);
+    return socket.on('error', () => {});
+  });
 }
 
 /**
@@ -54,23 +77,4 @@ export async function tunnel(
 export function watchForBytes(socket: Socket): () => boolean {
   const ofProxyBytes = socket.bytesRead - socket.readableLength;
   return () => socket.bytesRead > ofProxyBytes;
-}
-
-/** `socket` is connected to the proxy. It has no TLS, so the password of an `https` proxy is not sent. */
-export function askToConnect(socket: Socket, proxy: URL, target: TcpTarget): Promise<void> {
-  const path = authorityOf(target);
-  const user = Buffer.from(percentDecode(`${proxy.username}:${proxy.password}`)).toString('base64');
-  const hasLogin = proxy.protocol === 'http:' && proxy.username !== '';
-  const login = hasLogin ? { 'Proxy-Authorization': `Basic ${user}` } : {};
-  return new Promise((resolve, reject) => {
-    const headers = { Host: path, Connection: 'keep-alive', ...login };
-    request({ method: 'CONNECT', path, headers, createConnection: () => socket })
-      .on('error', reject)
-      .on('connect', ({ statusCode = 0 }: IncomingMessage, _: Socket, head: Buffer) => {
-        if (head.length > 0) socket.unshift(head);
-        if (statusCode >= 200 && statusCode < 300) resolve();
-        else reject(new Error(`it answers with status ${statusCode}`));
-      })
-      .end();
-  });
 }

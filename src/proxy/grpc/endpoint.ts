@@ -1,6 +1,5 @@
 import { type Client, connectivityState } from '@grpc/grpc-js';
 import { splitEndpoint } from '../../base/go/endpoint.js';
-import { type GrpcRoute, grpcRoutes } from '../../base/go/proxy.js';
 import { grpcClient } from '../../transport/grpc-js-client.js';
 import type { TlsConnector } from '../../transport/index.js';
 
@@ -28,8 +27,6 @@ export interface EndpointDependencies {
 /** Delay before the first attempt to reconnect; it grows with each further attempt. */
 const FIRST_RETRY_MS = 100;
 const MAX_RETRY_MS = 2000;
-/** After this time without a direct connection, the proxy of the environment is tried as well. */
-const DIRECT_HEAD_START_MS = 1000;
 
 /**
  * A connection has ids for 2^30 calls. When they are used up, Node fails each further call, and grpc-js keeps the connection.
@@ -44,12 +41,7 @@ export class Endpoint {
   /** `http://host:port` or `https://…`; `unix:path` for a Unix socket. */
   readonly url: string;
   readonly tls: TlsConnector | undefined;
-  /** The direct way, and the one through the proxy of the environment if there is one. The first is in use. */
-  #routes: [GrpcRoute, ...GrpcRoute[]];
-  /** The client of the other route, until there is a direct connection. */
-  #rival: Client | undefined;
-  /** Runs while the direct way has its head start. */
-  #headStart: NodeJS.Timeout | undefined;
+  readonly #target: string;
   readonly #host: string | undefined;
   readonly #options: EndpointOptions;
   readonly #onReady: () => void;
@@ -66,7 +58,7 @@ export class Endpoint {
     if (isSecure === undefined) this.tls = tls;
     else this.tls = isSecure ? (tls ?? defaultTls) : undefined;
     const target = `${isUnix ? 'unix' : 'dns'}:${address}`;
-    this.#routes = grpcRoutes(target, process.env, true);
+    this.#target = target;
     this.#host = isUnix ? undefined : address.replace(/:\d*$/, '').replace(/^\[|\]$/g, '');
     this.url = isUnix ? target : `${this.tls === undefined ? 'http' : 'https'}://${address}`;
     this.#options = options;
@@ -84,7 +76,6 @@ export class Endpoint {
 
   close(): void {
     this.#isClosed = true;
-    this.#dropRival();
     this.#nextClient?.close();
     this.#client.close();
   }
@@ -100,27 +91,6 @@ export class Endpoint {
     });
   }
 
-  /** Tries the other route as well, and changes to it when it connects. */
-  #tryOtherRoute(): void {
-    const [current, other] = this.#routes;
-    if (other === undefined || this.#rival !== undefined) return;
-    const rival = this.#connect(other);
-    this.#rival = rival;
-    whenReady(rival, () => {
-      this.#routes = [other, current];
-      this.#rival = undefined;
-      this.#headStart = undefined;
-      this.#changeTo(rival);
-    });
-  }
-
-  #dropRival(): void {
-    clearTimeout(this.#headStart);
-    this.#headStart = undefined;
-    this.#rival?.close();
-    this.#rival = undefined;
-  }
-
   #changeTo(next: Client): void {
     const former = this.#client;
     this.#client = next;
@@ -129,9 +99,9 @@ export class Endpoint {
     former.close();
   }
 
-  #connect(route = this.#routes[0]): Client {
+  #connect(): Client {
     const { keepaliveTimeMs, keepaliveTimeoutMs } = this.#options;
-    return grpcClient(route, this.tls?.dialer(this.#host), {
+    return grpcClient(this.#target, this.tls?.dialer(this.#host), {
       // The proxy itself limits the size of requests.
       'grpc.max_send_message_length': -1,
       'grpc.max_receive_message_length': this.#options.maxReceiveBytes || -1,
@@ -158,10 +128,6 @@ export class Endpoint {
     const channel = this.#client.getChannel();
     const state = channel.getConnectivityState(true);
     this.isReady = state === connectivityState.READY;
-    // The direct way replaces even a proxy that works, which may have been quicker only once.
-    if (this.#routes[0].tunnel !== undefined) this.#tryOtherRoute();
-    else if (this.isReady) this.#dropRival();
-    else this.#headStart ??= setTimeout(() => this.#tryOtherRoute(), DIRECT_HEAD_START_MS);
     if (this.isReady) this.#onReady();
     channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#follow());
   }

@@ -8,6 +8,7 @@ import {
   type TcpTarget,
   within,
 } from '../../../base/go/net.js';
+import { tunnel, tunnelFailure, tunnelProxyFor } from '../../../base/go/tunnel.js';
 import type { Address } from './endpoint.js';
 
 /** Then the server is tried directly as well. Half of the default `--dial-timeout`. */
@@ -46,7 +47,7 @@ export async function reach(address: Address, options: RouteOptions): Promise<So
     await once(socket, 'connect');
   } else {
     if (environment.HTTPS_PROXY || environment.https_proxy) {
-      const proxy = (await loadTunnels()).tunnelProxyFor('https', address, environment);
+      const proxy = tunnelProxyFor('https', address, environment);
       if (proxy !== undefined) return reachEitherWay(address, proxy, options);
     }
     socket = await within(timeoutMs, (signal) => dial(address, { signal }));
@@ -55,15 +56,11 @@ export async function reach(address: Address, options: RouteOptions): Promise<So
   return socket;
 }
 
-/** Loaded only if needed, since Node's HTTP client would slow down every command. */
-const loadTunnels = () => import('../../../base/go/tunnel.js');
-
 async function reachEitherWay(
   target: TcpTarget,
   proxy: URL,
   { timeoutMs, onDirect, greet }: RouteOptions,
 ): Promise<Socket> {
-  const { tunnel, tunnelFailure } = await loadTunnels();
   const key = `${proxy.host} ${target.host} ${target.port}`;
   const endMs = performance.now() + timeoutMs;
   const errors = new Map<Attempt, unknown>();
