@@ -1,4 +1,4 @@
-/** What a salvage says about a result that may be wrong. docs/damage.md explains these phrases. */
+/** What a salvage says about a result that may be wrong. */
 import type { StoreRemains } from '../../storage/backend/store-remains.js';
 
 const MAY_BE_OPEN = 'authentication may be off';
@@ -11,37 +11,45 @@ export interface Moment {
   readonly revision: number;
 }
 
-/** For everything but keys, if changes after an entry are not in the result. */
-export const settingsEndAt = ({ index, revision }: Moment): string =>
-  `${SETTINGS} may be as old as entry ${index} (revision ${revision})`;
+/** A sentence for the operator, and what it puts in doubt besides keys. */
+export interface Note {
+  readonly text: string;
+  readonly doubtsSettings?: boolean;
+  readonly doubtsAuthentication?: boolean;
+}
+
+/** Warns that the result may lack later changes of everything but keys. */
+export const settingsEndAt = ({ index, revision }: Moment): Note => ({
+  text: `${SETTINGS} may be as old as entry ${index} (revision ${revision})`,
+  doubtsSettings: true,
+});
 
 /** Whether notes say that something besides keys may be lost. */
-export const doubtSettings = (notes: readonly string[]): boolean =>
-  notes.some((note) => note.startsWith(SETTINGS));
+export const doubtSettings = (notes: readonly Note[]): boolean =>
+  notes.some((note) => note.doubtsSettings);
 
-/** For a result without authentication, given its other notes. */
-export function openNotes(notes: readonly string[]): string[] {
-  if (!doubtSettings(notes) || notes.some((note) => note.includes(MAY_BE_OPEN))) return [];
-  return [`${MAY_BE_OPEN}: a lost write may have enabled it`];
+/** Warns that authentication may have been lost with other settings, unless a note says so already. */
+export function authenticationNotes(notes: readonly Note[]): Note[] {
+  if (!doubtSettings(notes) || notes.some((note) => note.doubtsAuthentication)) return [];
+  return [{ text: `${MAY_BE_OPEN}: a lost write may have enabled it`, doubtsAuthentication: true }];
 }
 
-/** For keys that were taken from the revisions alone. */
-export function tailNotes(committed: Moment, mayBePurged: boolean): string[] {
-  return [
+/** Warns of keys that were taken from the revisions alone. */
+export function tailNotes(committed: Moment, mayBePurged: boolean): Note[] {
+  const text =
     `the keys after revision ${committed.revision} were saved without their metadata, which may have lost hours: ` +
-      'the last transaction may be incomplete, and keys whose lease is lost never expire',
-    settingsEndAt(committed),
-    ...(mayBePurged
-      ? [`a later compaction or damage has removed records: ${KEYS}, however old they are`]
-      : []),
-  ];
+    'the last transaction may be incomplete, and keys whose lease is lost never expire';
+  const purged = `a later compaction or damage has removed records: ${KEYS}, however old they are`;
+  return [{ text }, settingsEndAt(committed), ...(mayBePurged ? [{ text: purged }] : [])];
 }
 
-/** For records that do not add up to the totals of the metadata. `filled` of them were found elsewhere. */
-export function keyNotes(remains: StoreRemains, filled: number): string[] {
+/** Warns of records that do not add up to the totals of the metadata. `filled` of them were found elsewhere. */
+export function keyNotes(remains: StoreRemains, filled: number): Note[] {
   if (remains.isOfTwoStores) {
     return [
-      `the revisions and the metadata are of different stores: ${KEYS}, or another cluster's`,
+      {
+        text: `the revisions and the metadata are of different stores: ${KEYS}, or another cluster's`,
+      },
     ];
   }
   const isCounted = (remains.index > 0 && !remains.isAheadOfIndex) || remains.hasUncommitted;
@@ -51,10 +59,11 @@ export function keyNotes(remains: StoreRemains, filled: number): string[] {
     isCounted && missing > 0 && !remains.hasWrongRecords
       ? `up to ${missing} version(s) of keys are lost`
       : 'an unknown number of version(s) of keys are lost or have returned';
-  return [`${loss}: ${KEYS}, however old they are`];
+  return [{ text: `${loss}: ${KEYS}, however old they are` }];
 }
 
-export function settingNotes(remains: StoreRemains): string[] {
+export function settingNotes(remains: StoreRemains): Note[] {
   if (remains.areSmallBucketsWhole && !remains.isOfTwoStores) return [];
-  return [`${SETTINGS} may be missing or outdated, however old they are, and ${MAY_BE_OPEN}`];
+  const text = `${SETTINGS} may be missing or outdated, however old they are, and ${MAY_BE_OPEN}`;
+  return [{ text, doubtsSettings: true, doubtsAuthentication: true }];
 }

@@ -22,9 +22,10 @@ import { Replay, type ReplayDependencies } from '../backup/replay.js';
 import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/bootstrap-store.js';
 import type { Targets } from '../directory/new-member.js';
 import {
+  authenticationNotes,
   doubtSettings,
   keyNotes,
-  openNotes,
+  type Note,
   settingNotes,
   settingsEndAt,
   tailNotes,
@@ -48,6 +49,11 @@ export interface Salvaged {
   readonly isExact: boolean;
   /** What may be missing, one sentence each. */
   readonly notes: readonly string[];
+}
+
+/** A result to which later steps may add records and notes. */
+interface Draft extends Omit<Salvaged, 'notes'> {
+  readonly notes: readonly Note[];
 }
 
 /** Fills a backend. Returns false if the result is not a state that the cluster has had. */
@@ -98,7 +104,7 @@ export class Salvage {
     const { disk } = this.#dependencies;
     const survey = this.#remains(false);
     await survey.read();
-    let best: Salvaged | undefined;
+    let best: Draft | undefined;
     for (const [number, fill] of this.#fillers().entries()) {
       const path = join(workDirectory, String(number));
       const made = (await fill(path)) ? await this.#applyLog(path, 'up to a gap') : undefined;
@@ -146,7 +152,7 @@ export class Salvage {
     return [ofStore(true), ofStore(false), ofEtcd(DATABASE), ofEtcd(RETIRED_DATABASE), ofNothing];
   }
 
-  async #applyLog(backendPath: string, extent: 'not' | 'up to a gap' | 'all'): Promise<Salvaged> {
+  async #applyLog(backendPath: string, extent: 'not' | 'up to a gap' | 'all'): Promise<Draft> {
     const log = this.#log;
     const replay = await Replay.open(backendPath, this.#dependencies);
     try {
@@ -172,7 +178,7 @@ export class Salvage {
   }
 
   /** Adds the later revisions to a consistent state that is as new as the metadata, or newer. */
-  async #extend(state: Salvaged, scratchPath: string): Promise<Salvaged> {
+  async #extend(state: Draft, scratchPath: string): Promise<Draft> {
     const remains = this.#remains(false);
     const later = { gte: encodeMainRevision(state.revision + 1) };
     const hasHoles = await changeStore(scratchPath, this.#dependencies, async (from) => {
@@ -189,7 +195,7 @@ export class Salvage {
   }
 
   /** Takes all committed records, and applies the WAL to them. */
-  async #patch(path: string, earlier: Salvaged | undefined): Promise<Salvaged> {
+  async #patch(path: string, earlier: Draft | undefined): Promise<Draft> {
     const remains = this.#remains(false);
     const filled = await changeStore(path, this.#dependencies, async (target) => {
       await remains.read(target);
@@ -199,15 +205,15 @@ export class Salvage {
     const notes = [...keyNotes(remains, filled), ...settingNotes(remains)];
     const made = await this.#applyLog(path, isPlaced ? 'up to a gap' : 'not');
     if (notes.length > 0 && made.index > remains.index) {
-      notes.push(
-        `the WAL was applied to this incomplete state: writes after entry ${remains.index} may have had other results`,
-      );
+      notes.push({
+        text: `the WAL was applied to this incomplete state: writes after entry ${remains.index} may have had other results`,
+      });
     }
     return { ...made, isExact: notes.length === 0, notes };
   }
 
   /** Takes all records of keys. Everything else is that of `patched`, which has what the WAL could add. */
-  async #patchAhead(patched: Salvaged, earlier: Salvaged | undefined): Promise<Salvaged> {
+  async #patchAhead(patched: Draft, earlier: Draft | undefined): Promise<Draft> {
     const dependencies = this.#dependencies;
     const path = `${patched.backendPath}-ahead`;
     const settingsPath = `${patched.backendPath}-settings`;
@@ -230,7 +236,7 @@ export class Salvage {
 
   /** Fills the holes in the copy of `remains`. Returns how many of the counted records it has added. */
   async #fillFrom(
-    earlier: Salvaged | undefined,
+    earlier: Draft | undefined,
     target: Backend,
     remains: StoreRemains,
   ): Promise<number> {
@@ -249,20 +255,20 @@ export class Salvage {
     });
   }
 
-  async #finish(made: Salvaged, survey: StoreRemains): Promise<Salvaged> {
+  async #finish(made: Draft, survey: StoreRemains): Promise<Salvaged> {
     const { lastIndex } = this.#log;
     const { memberDirectory } = this.#source;
     const notes = [...made.notes];
     let result = made;
     if (made.index < lastIndex && this.#options.skipsGaps) {
       result = { ...(await this.#applyLog(made.backendPath, 'all')), isExact: false };
-      notes.push(
-        `writes after revision ${made.revision} are lost, and later transactions may have had other results`,
-      );
+      notes.push({
+        text: `writes after revision ${made.revision} are lost, and later transactions may have had other results`,
+      });
     } else if (made.index < lastIndex) {
-      notes.push(
-        `the WAL goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, ${this.#options.skipGapsAdvice ?? 'add --skip-gaps'}`,
-      );
+      notes.push({
+        text: `the WAL goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, ${this.#options.skipGapsAdvice ?? 'add --skip-gaps'}`,
+      });
     }
     if (result.revision <= EMPTY_REVISION && !(result.isExact && result.index >= lastIndex)) {
       const advice =
@@ -273,28 +279,29 @@ export class Salvage {
     }
     if (this.#mayLackEntries(made) && !doubtSettings(notes)) notes.push(settingsEndAt(made));
     if (!(await changeStore(result.backendPath, this.#dependencies, isClosed)))
-      notes.push(...openNotes(notes));
+      notes.push(...authenticationNotes(notes));
     if (!result.isExact) {
       await changeStore(result.backendPath, this.#dependencies, (backend) => {
         const records = lostRootRecords(backend);
         if (records.length === 0) return;
         for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
         backend.closeGroup();
-        notes.push(
-          'the user root was lost, and is back without a password: after the start, run "etcdutl reset-root-password"',
-        );
+        notes.push({
+          text: 'the user root was lost, and is back without a password: after the start, run "etcdutl reset-root-password"',
+        });
       });
     }
-    return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...notes] };
+    const texts = notes.map(({ text }) => text);
+    return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...texts] };
   }
 
   /** Only a whole WAL shows that nothing came after a state: the metadata can lose its log without a trace. */
-  #mayLackEntries({ index }: Salvaged): boolean {
+  #mayLackEntries({ index }: Draft): boolean {
     const { lastIndex, commit, isCutShort } = this.#log;
     return isCutShort || index !== Math.max(lastIndex, commit);
   }
 
-  async #sourceNotes({ index }: Salvaged, survey: StoreRemains): Promise<string[]> {
+  async #sourceNotes({ index }: Draft, survey: StoreRemains): Promise<string[]> {
     const { lastIndex, commit, isCutShort, damagedFiles } = this.#log;
     const { backendPath, walDirectory, others } = this.#source;
     const notes = [...survey.damagedFiles, ...damagedFiles].map(
@@ -328,7 +335,7 @@ async function hasGapAfter(store: Backend, revision: number): Promise<boolean> {
   return false;
 }
 
-/** Replaces everything but the keys, also the position. */
+/** Gives `target` the leases, users and other buckets of `from`, and its applied index. The keys of `target` stay. */
 async function copySettings(target: Backend, from: Backend): Promise<void> {
   for (const bucket of BUCKET_NAMES.filter((name) => name !== Bucket.key)) {
     await target.deleteRange(bucket);
