@@ -125,6 +125,7 @@ startupProbe: {}
 livenessProbe: {}
 readinessProbe: {}
 # An update waits so long after a pod is ready, which it is when the other members have found its address.
+# Kubernetes before 1.34 ignores it.
 minReadySeconds: 10
 # An update is refused if its restarts would lose the quorum. The refusal names a value that allows
 # this one update; true allows all.

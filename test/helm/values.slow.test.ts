@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { loadConfig } from '../../src/config/index.js';
+import { RESTART_CASES } from '../server/restart-cases.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { requireProgram } from '../support/programs.js';
@@ -344,4 +345,18 @@ test("the chart's alerts fire for findings of its own job, and when no member an
   );
   const result = await runCommand(promtool, ['test', 'rules', join(directory, 'test.yml')]);
   assert.equal(result.exitCode, 0, result.stdout + result.stderr);
+});
+
+test('the chart refuses the same restarts as its hook, and names the same members', async (t) => {
+  const chart = temporaryDirectory(t);
+  cpSync(CHART, chart, { recursive: true });
+  const calls = RESTART_CASES.map(({ states, size = states.length }) => {
+    const ready = [...states].map((state) => state === '+').join(' ');
+    return `- {{ include "kvorum.restartProblem" (dict "name" "m" "size" ${size} "ready" (list ${ready})) | quote }}`;
+  });
+  const template = ['kind: Cases', 'problems:', ...calls].join('\n');
+  writeFileSync(join(chart, 'templates', 'cases.yaml'), template);
+  const { problems } = (await render(t, {}, chart)).find('Cases');
+  for (const [at, { states, problem = '', passesChart }] of RESTART_CASES.entries())
+    assert.deepEqual(problems[at].match(/\d/g), passesChart ? null : problem.match(/\d/g), states);
 });

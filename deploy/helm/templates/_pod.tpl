@@ -194,7 +194,31 @@ allowQuorumLoss={{ include "kvorum.podChecksum" . }}
 {{- end -}}
 
 {{/*
-Refuses an update that would lose the quorum, by the rule in src/server/membership/rolling-restart.ts.
+Why restarting the first .size pods of .name would lose the quorum; empty if it would not. .ready says of each
+present pod whether it is ready. The rule is that of src/server/membership/rolling-restart.ts.
+*/}}
+{{- define "kvorum.restartProblem" -}}
+{{- $notReady := list -}}
+{{- /* The ready pod that restarts first, and those below it that are not ready. */ -}}
+{{- $first := "" -}}
+{{- $away := list -}}
+{{- range $number, $isReady := .ready -}}
+{{- $podName := printf "%s-%d" $.name $number -}}
+{{- if not $isReady -}}
+{{- $notReady = append $notReady $podName -}}
+{{- else if lt $number $.size -}}
+{{- $first = $podName -}}
+{{- $away = $notReady -}}
+{{- end -}}
+{{- end -}}
+{{- $hasQuorum := gt (sub (len .ready) (len $notReady)) (div (len .ready) 2) -}}
+{{- if and $away $hasQuorum (le (sub .size (add1 (len $away))) (div .size 2)) -}}
+{{ $first }} would restart while {{ join " and " $away }} {{ ternary "is" "are" (eq (len $away) 1) }} not ready
+{{- end -}}
+{{- end -}}
+
+{{/*
+Refuses an update that would lose the quorum.
 The hook does the same for a rollback and for Argo CD, which look nothing up.
 */}}
 {{- define "kvorum.checkRestart" -}}
@@ -202,32 +226,17 @@ The hook does the same for a rollback and for Argo CD, which look nothing up.
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $checksum := include "kvorum.podChecksum" . -}}
 {{- if and $set (include "kvorum.guardsQuorum" .) (ne $checksum (dig "metadata" "annotations" "kvorum/pods" "" $set)) -}}
-{{- $size := int .Values.members -}}
-{{- $present := int $set.spec.replicas -}}
-{{- $readyCount := 0 -}}
-{{- $notReady := list -}}
-{{- /* The ready pod that restarts first, and those below it that are not ready. */ -}}
-{{- $first := "" -}}
-{{- $away := list -}}
-{{- range $number := until $present -}}
-{{- $podName := printf "%s-%d" $name $number -}}
-{{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName -}}
+{{- $ready := list -}}
+{{- range $number := until (int $set.spec.replicas) -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $number) -}}
 {{- $isReady := false -}}
 {{- range dig "status" "conditions" list $pod -}}
 {{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp)) -}}
 {{- end -}}
-{{- if $isReady -}}
-{{- $readyCount = add1 $readyCount -}}
-{{- if lt $number $size -}}
-{{- $first = $podName -}}
-{{- $away = $notReady -}}
+{{- $ready = append $ready $isReady -}}
 {{- end -}}
-{{- else -}}
-{{- $notReady = append $notReady $podName -}}
-{{- end -}}
-{{- end -}}
-{{- if and $away (gt $readyCount (div $present 2)) (le (sub $size (add1 (len $away))) (div $size 2)) -}}
-{{- fail (printf "this update would lose the quorum: %s would restart while %s %s not ready. Wait until the pods are ready. To go on anyway, upgrade with `--set %s`" $first (join " and " $away) (ternary "is" "are" (eq (len $away) 1)) (include "kvorum.allowingValue" .)) -}}
+{{- with include "kvorum.restartProblem" (dict "name" $name "size" (int .Values.members) "ready" $ready) -}}
+{{- fail (printf "this update would lose the quorum: %s. Wait until the pods are ready. To go on anyway, upgrade with `--set %s`" . (include "kvorum.allowingValue" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

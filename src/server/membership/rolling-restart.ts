@@ -3,7 +3,7 @@
  *
  * A StatefulSet with `podManagementPolicy: Parallel` restarts from the highest pod down. It waits for
  * the pods above, but does not look at those below. So a broken pod that comes first is no obstacle,
- * and the update may well be its cure. The chart's `kvorum.checkRestart` applies the same rule to the
+ * and the update may well be its cure. The chart's `kvorum.restartProblem` applies the same rule to the
  * readiness of the pods.
  */
 import { quorumOf } from '../../membership/index.js';
@@ -52,7 +52,7 @@ async function stateOf({ name, peerUrls }: InitialMember, queries: Queries): Pro
     ]);
     const listed = members.find((each) => each.peerUrls.some((url) => peerUrls.includes(url)));
     if (listed === undefined) return { name, absence: 'has not joined' };
-    // A learner remembers a leader that is gone.
+    // A learner never campaigns, so it may name a leader that is gone. Its answer must not count as `hasLeader`.
     if (listed.isLearner) return { name, absence: 'is a learner' };
     // kvorum 0.1 does not say who leads.
     return { name, hasLeader: leader !== 0n };
