@@ -22,7 +22,7 @@ const LISTED_SEGMENTS = 1000;
 export interface Timeline {
   readonly cluster: string;
   readonly name: string;
-  /** Undefined if an earlier version of kvorum began this timeline. */
+  /** Undefined if kvorum 0.1.0 began this timeline. */
   readonly lineage?: Lineage | undefined;
   /** Ascending by index. */
   readonly fullBackups: readonly BackupFile[];
@@ -128,7 +128,7 @@ export async function readCatalog(
     let lineage = lineages.get(key);
     if (fullBackups.length === 0) return { ...timeline, lineage };
     if (hasKeys(timeline)) clustersWithKeys.add(cluster);
-    // Earlier versions wrote no lineage file. An empty timeline after one with keys is the only
+    // kvorum 0.1.0 wrote no lineage file. An empty timeline after one with keys is the only
     // sign that it is unrelated.
     else if (clustersWithKeys.has(cluster)) lineage ??= { root: name, kind: 'unrelated' };
     return { ...timeline, lineage };

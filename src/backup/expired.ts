@@ -57,7 +57,7 @@ export async function* expiredFiles(
     parseFileName(name) ?? parseHashName(name) ?? parseLineageName(name);
   for await (const file of listParsed(storage, clock, parse, cluster)) {
     if (file.timeline > kept.timeline) break;
-    // An empty store never expires older data. Earlier versions did not mark the timeline of a
+    // An empty store never expires older data. kvorum 0.1.0 did not mark the timeline of a
     // cluster that restarted empty as unrelated.
     if (file.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
     if ('lineage' in file) {

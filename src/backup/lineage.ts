@@ -4,7 +4,7 @@
  * standbys and expiry use only the main lineage. So a cluster that has lost its data and restarted
  * empty does not displace the backup of that data.
  *
- * Each timeline has a file `line-…`, whose name identifies its lineage. Earlier versions ignore
+ * Each timeline has a file `line-…`, whose name identifies its lineage. kvorum 0.1.0 ignores
  * this file, and write none.
  */
 

@@ -78,7 +78,7 @@ export interface MemberLayout {
   readonly lineageFile: string;
   /** The size that `kvorum resize` has last asked this member for. */
   readonly sizeFile: string;
-  /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
+  /** The term and index of its last entry at that time. kvorum 0.2.0 allows only a number in `sizeFile`. */
   readonly sizeAskedFile: string;
   /**
    * While this file exists, the member does not start. The first line is empty after a removal, or

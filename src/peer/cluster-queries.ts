@@ -127,7 +127,7 @@ export class ClusterQueries {
 
   /**
    * A fact about a member, from the first of its URLs that answers. Undefined if the member does not report it:
-   * it is an etcd or an earlier kvorum. Rejects if no URL answers.
+   * it is an etcd or a kvorum from before this fact was added. Rejects if no URL answers.
    */
   fact<Name extends FactName>(
     urls: readonly string[],

@@ -61,8 +61,8 @@ export { PEER_SERVER_OPTIONS } from './server-options.js';
 export {
   type CommittedEntry,
   encodeStanding,
-  type HistoryReport,
   questionOf,
+  type RunningReport,
   type Standing,
   type StandingQuestion,
 } from './standing.js';

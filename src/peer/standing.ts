@@ -37,8 +37,8 @@ export interface Standing {
   readonly loggedTimelines?: readonly string[];
   /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;
-  /** Undefined while it starts, and before 0.3.0. */
-  readonly history?: HistoryReport;
+  /** Undefined while it starts, and before 0.3.0. The name is fixed by the JSON; it does not mean the history of keys. */
+  readonly history?: RunningReport;
 }
 
 export interface CommittedEntry {
@@ -48,7 +48,8 @@ export interface CommittedEntry {
   readonly checksum?: number;
 }
 
-export interface HistoryReport {
+/** What only a running member can say about itself and the asker. */
+export interface RunningReport {
   /** The revision at which a restore began this timeline; 0 if it began empty. */
   readonly restoredRevision: number;
   /** The URLs that it advertises. A cached DNS answer may have led to another member. */
@@ -125,7 +126,9 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
       loggedTimelines: stringList(fields.get('loggedTimelines')),
     }),
     ...(fields.get('founds') === true && { founds: true }),
-    ...(fields.has('history') && { history: decodeHistory(objectFields(fields.get('history'))) }),
+    ...(fields.has('history') && {
+      history: decodeRunningReport(objectFields(fields.get('history'))),
+    }),
   };
 }
 
@@ -138,7 +141,7 @@ function decodeEntry(json: unknown): CommittedEntry {
   };
 }
 
-function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
+function decodeRunningReport(fields: ReadonlyMap<string, unknown>): RunningReport {
   return {
     restoredRevision: integerField(fields, 'restoredRevision'),
     peerUrls: stringList(fields.get('peerUrls')),

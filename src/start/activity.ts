@@ -1,6 +1,6 @@
 import type { StartActivity } from '../server/options.js';
 import type { Surroundings } from './facts.js';
-import type { Plan, PlanKind } from './plan.js';
+import type { PlanKind, StartPlan } from './plan.js';
 
 const LOADING = 'it loads its data';
 const CREATING = 'it creates a new cluster';
@@ -30,7 +30,7 @@ const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
  * which contains paths and flags.
  */
 export function activityOf(
-  { kind, reason, isPublic }: Plan,
+  { kind, reason, isPublic }: StartPlan,
   { peers }: Pick<Surroundings, 'peers'>,
   hasData: boolean,
 ): StartActivity {

@@ -8,7 +8,7 @@ import type { ServerOptions } from '../server/options.js';
 import { syncMarkPath, walExists } from '../storage/wal/index.js';
 import type { Start } from './context.js';
 import type { Surroundings } from './facts.js';
-import type { Plan, Remedy } from './plan.js';
+import type { Remedy, StartPlan } from './plan.js';
 import { successorToken } from './successor.js';
 
 export type AdviceOptions = Pick<
@@ -28,7 +28,7 @@ export interface Situation {
 
 /** One sentence for each remedy of a plan. Each ends with its command. */
 export async function adviceFor(
-  { kind, remedies = [] }: Plan,
+  { kind, remedies = [] }: StartPlan,
   start: Start,
   { backup, peers }: Pick<Surroundings, 'backup' | 'peers'>,
 ): Promise<string[]> {

@@ -107,7 +107,7 @@ interface FoundList {
 
 const isAdded = ({ own }: FoundList): boolean => own !== undefined && !hasPublished(own);
 
-/** Asks at one URL after the other, until a list has this member as a new one. Others may be outdated. */
+/** Collects member lists until one shows this member as newly added. A peer that lags may not list it yet. */
 async function findLists(
   urls: readonly string[],
   ownUrls: readonly string[],

@@ -12,7 +12,7 @@ import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { refusalMark } from './force-token.js';
 import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspect.js';
-import { type Plan, type PlanKind, planStart } from './plan.js';
+import { type PlanKind, planStart, type StartPlan } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
 import { TimelineFile } from './timeline-file.js';
@@ -60,7 +60,7 @@ export async function openMemberData(
 async function follow(
   directory: Inspected,
   start: Start,
-  report: (plan: Plan, reason: string) => void,
+  report: (plan: StartPlan, reason: string) => void,
 ): Promise<OpenedMember | undefined> {
   const survey = new Survey(directory, start);
   const backup = start.flags.hasRestoreUrl || start.flags.hasBackupUrl ? ' and the backup' : '';
@@ -89,7 +89,11 @@ function show({ activity }: Start, now: StartActivity): void {
 }
 
 /** Logs each plan. The same plan with the same reason is logged once a minute. */
-function planReporter({ clock, logger, startedMs }: Start): (plan: Plan, reason: string) => void {
+function planReporter({
+  clock,
+  logger,
+  startedMs,
+}: Start): (plan: StartPlan, reason: string) => void {
   const reported = new Map<PlanKind, { readonly reason: string; readonly atMs: number }>();
   return ({ kind, isAlarming }, reason) => {
     const atMs = clock.nowMs();

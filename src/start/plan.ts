@@ -55,7 +55,7 @@ export type Remedy =
   | 'unmark'
   | 'keep-outdated';
 
-export interface Plan {
+export interface StartPlan {
   readonly kind: PlanKind;
   readonly reason: string;
   /** The plan is logged as a warning. */
@@ -77,18 +77,18 @@ export const EXISTING_BLOCKS_RESTORE =
   'a member with --initial-cluster-state=existing takes no part in --initial-restore-url: if all have lost their data, remove that setting';
 const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
 
-function refuse(reason: string, ...remedies: Remedy[]): Plan {
+function refuse(reason: string, ...remedies: Remedy[]): StartPlan {
   return { kind: 'refuse', reason, remedies };
 }
 
-function wait(reason: string, ...remedies: Remedy[]): Plan {
+function wait(reason: string, ...remedies: Remedy[]): StartPlan {
   return { kind: 'wait', reason, remedies, isAlarming: true };
 }
 
 /**
  * A wait whose reason clients may see: it names other members, but no path and no storage error.
  */
-const waitForMembers = (reason: string, ...remedies: Remedy[]): Plan => ({
+const waitForMembers = (reason: string, ...remedies: Remedy[]): StartPlan => ({
   ...wait(reason, ...remedies),
   isPublic: true,
 });
@@ -98,7 +98,7 @@ export function planStart(
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
-): Plan {
+): StartPlan {
   switch (directory.kind) {
     case 'whole':
       return (
@@ -148,7 +148,7 @@ export function isBeyondSize({ isNumbered, initialNames, name }: StartFlags): bo
   return isNumbered && !initialNames.includes(name);
 }
 
-function refuseBeyondSize({ name, initialNames }: StartFlags): Plan {
+function refuseBeyondSize({ name, initialNames }: StartFlags): StartPlan {
   return refuse(`${name} is not within --cluster-size=${initialNames.length}`);
 }
 
@@ -157,7 +157,7 @@ function planReturn(
   { isRemoved }: WholeDirectory,
   flags: StartFlags,
   { clusterWithout }: Surroundings,
-): Plan | undefined {
+): StartPlan | undefined {
   if (!flags.isNumbered || !(isRemoved || clusterWithout !== '')) return undefined;
   if (isBeyondSize(flags)) return refuseBeyondSize(flags);
   const left = 'this data is of a member that has left';
@@ -181,7 +181,10 @@ function planReturn(
  * Refuses to start a member that was removed or is outdated. A forced start is allowed, because
  * this data may be the last copy.
  */
-function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeDirectory): Plan {
+function unlessExcluded(
+  plan: StartPlan,
+  { isRemoved, hasOnlyHeard, outdatedBy }: WholeDirectory,
+): StartPlan {
   if (plan.kind === 'force') return plan;
   if (isRemoved)
     return hasOnlyHeard ? refuse(REMOVED_TEXT, 'unmark', 'return') : refuse(REMOVED_TEXT, 'return');
@@ -193,7 +196,7 @@ function planAtAddress(
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
-): Plan {
+): StartPlan {
   const { address } = directory;
   const plan = planWithData(directory, flags, surroundings, progress);
   if (address === undefined || plan.kind === 'refuse' || plan.kind === 'wait') return plan;
@@ -239,13 +242,13 @@ function planMove(
   { advertised }: ChangedAddress,
   forceToken: string,
   { move, peers }: Surroundings,
-): Plan {
+): StartPlan {
   const { answers = [], unlisted = [] } = move ?? {};
   const describe = (some: readonly MoveAnswer[]): string =>
     some
       .map(({ name, peerUrls, problem }) => `${name} at ${peerUrls.join()} (${problem})`)
       .join(', ');
-  const hold = (reason: string): Plan =>
+  const hold = (reason: string): StartPlan =>
     waitForMembers(`the move to new addresses has changed nothing yet: ${reason}`);
   const uncertified = answers.filter(({ lacksCertificate }) => lacksCertificate);
   const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${describe(uncertified)}`;
@@ -261,7 +264,7 @@ function planMove(
   }
   const silent = replying('silent');
   const without = silent.length === 0 ? '' : `, for now without ${describe(silent)}`;
-  const plan: Plan = {
+  const plan: StartPlan = {
     kind: 'move',
     reason: `this member moves to ${advertised.join()}${without}`,
   };
@@ -291,7 +294,7 @@ function planWithData(
   flags: StartFlags,
   { peers }: Surroundings,
   { waits }: Readonly<StartProgress>,
-): Plan {
+): StartPlan {
   if (!isAskedToForce(directory, flags)) {
     const remark =
       '; --force-new-cluster-once does not match the end of this log, and has no effect';
@@ -343,7 +346,7 @@ function planRepair(
   { problem, wal, hasOthers }: DamagedDirectory,
   flags: StartFlags,
   { failures, repairs }: Readonly<StartProgress>,
-): Plan {
+): StartPlan {
   const remedies = FOR_LOST_DATA.filter((remedy) => hasOthers || remedy !== 'replace');
   if (repairs >= MAX_REPAIRS) return refuse(problem, ...remedies);
   const ways: RepairKind[] = [];
@@ -385,7 +388,7 @@ function planWithoutData(
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
-): Plan {
+): StartPlan {
   const { peers, backup, backupProblem, witnessed } = surroundings;
   const asks = asksFirst(flags, surroundings);
   const fromBackup: Remedy[] = flags.hasRestoreUrl || backup === 'saved' ? ['restore-all'] : [];
@@ -448,7 +451,7 @@ function planWithoutData(
   return withSnapshot(planAgreement(flags, surroundings, progress.origin), surroundings);
 }
 
-function withSnapshot(plan: Plan, { snapshot }: Surroundings): Plan {
+function withSnapshot(plan: StartPlan, { snapshot }: Surroundings): StartPlan {
   if (snapshot === undefined || plan.kind !== 'restore') return plan;
   const { url, obstacle } = snapshot;
   const reason = `${plan.reason}, and --initial-restore-url names the snapshot ${url}`;
@@ -470,7 +473,7 @@ const WAITS_FOR = 'this member has no data, and waits for';
  * Of two members that reach step 3, one has announced its origin before the other asked, so their
  * origins are equal. A crash before step 3 leaves a member without data.
  */
-function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): Plan {
+function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): StartPlan {
   const { peers, allowsEmpty } = surroundings;
   const initial = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
   const behind = initial.filter(({ origin }) => origin === '' || origin !== prepared);
@@ -497,7 +500,7 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   }
   const { name } = lead;
   const origin = plainOrigin(lead.origin);
-  const hindered = (obstacle: string): Plan =>
+  const hindered = (obstacle: string): StartPlan =>
     waitForMembers(`${WAITS_FOR} ${name}: it ${obstacle}`);
   if (origin === UNKNOWN_ORIGIN)
     return hindered('was restored with etcdutl: restore this member, too');
@@ -520,7 +523,7 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
  * Earlier data at `--backup-url` causes only a warning. Operators reuse the URL for new clusters,
  * and a member must be able to start without its backup.
  */
-function bootstrapEmpty({ backup }: Surroundings): Plan {
+function bootstrapEmpty({ backup }: Surroundings): StartPlan {
   const reason = 'no member is known to have data, so the cluster starts without keys';
   if (backup === 'none') return { kind: 'found', reason };
   const doubt = backup === 'saved' ? 'has earlier data of it' : 'cannot be read';

@@ -23,7 +23,7 @@ import { type Joining, joinCluster } from './join.js';
 import { isDialed } from './known-cluster.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
 import { beginRestoredTimeline, dropInheritedTimeline } from './own-timeline.js';
-import { EXISTING_BLOCKS_RESTORE, type Plan } from './plan.js';
+import { EXISTING_BLOCKS_RESTORE, type StartPlan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
 import { distantTerm, jumpToTerm } from './term-jump.js';
@@ -40,7 +40,7 @@ const MIN_LISTEN_MS = 500;
 export type Prepared = OpenFiles | 'ask again' | 'inspect again';
 
 export async function prepare(
-  plan: Plan,
+  plan: StartPlan,
   directory: Inspected,
   surroundings: Surroundings,
   start: Start,
@@ -103,7 +103,7 @@ async function setAside(
 }
 
 async function prepareBlank(
-  { kind, origin }: Plan,
+  { kind, origin }: StartPlan,
   opened: OpenBackend,
   surroundings: Surroundings,
   start: Start,

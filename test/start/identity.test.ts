@@ -13,7 +13,7 @@ import { objectFields } from '../../src/peer/json.js';
 import {
   decodeStanding,
   encodeStanding,
-  type HistoryReport,
+  type RunningReport,
   type Standing,
 } from '../../src/peer/standing.js';
 import { ClusterMemberAttrSetRequest } from '../../src/proto/generated/membershippb.js';
@@ -48,7 +48,7 @@ const JUST_RESTORED: Partial<Position> = {
   ...{ timeline: RESTORING, restoredRevision: 77, hasHadLeader: false, landmarks: at(4, 1) },
   ...{ commit: 4, lastIndex: 4, committedIndex: 4, servedIndex: Number.POSITIVE_INFINITY },
 };
-const HISTORY: HistoryReport = {
+const HISTORY: RunningReport = {
   ...{ restoredRevision: 0, peerUrls: [], leader: 'now', hasRemovedAsker: false },
   ...{ askerUnusedIndex: 0, isHeldBack: false },
 };
@@ -60,7 +60,7 @@ const EARLIER_VERSION: Standing = {
   history: HISTORY,
 };
 
-const says = (fields: Partial<HistoryReport>) => ({ history: { ...HISTORY, ...fields } });
+const says = (fields: Partial<RunningReport>) => ({ history: { ...HISTORY, ...fields } });
 const LEADS = says({ leads: { term: 8, index: 900 } });
 const NEVER_SAW_US = { askerUnusedIndex: 300 };
 

@@ -9,7 +9,7 @@ import type {
   StartProgress,
   Surroundings,
 } from '../../src/start/facts.js';
-import { PLAN_KINDS, type Plan, planStart } from '../../src/start/plan.js';
+import { PLAN_KINDS, planStart, type StartPlan } from '../../src/start/plan.js';
 
 type Case = Record<string, string>;
 interface Changes {
@@ -18,7 +18,7 @@ interface Changes {
   progress?: Partial<StartProgress>;
 }
 
-function plan(directory: object, { flags, around, progress }: Changes = {}): Plan {
+function plan(directory: object, { flags, around, progress }: Changes = {}): StartPlan {
   return planStart(
     directory as DirectoryFacts,
     {
@@ -61,7 +61,7 @@ function peer(name: string, answer = '-', namedBy = 'flags'): PeerFacts[] {
 const planned = new Set<string>();
 
 /** A row is `fact=value|value … → plan`. Each combination must fit a row, and each row be used. */
-function check(facts: Case, table: string, decide: (given: Case) => Plan): void {
+function check(facts: Case, table: string, decide: (given: Case) => StartPlan): void {
   let cases: Case[] = [{}];
   for (const [fact, values] of Object.entries(facts)) {
     cases = cases.flatMap((given) =>
@@ -252,7 +252,7 @@ const WITHOUT_DATA = {
   prepared: '- empty x',
 };
 
-function planBlank(given: Case, name: string, initialNames: string[]): Plan {
+function planBlank(given: Case, name: string, initialNames: string[]): StartPlan {
   const { existing, replace, restore, backup, later, rejected, prepared = '', other } = given;
   const [otherName = ''] = initialNames.filter((each) => each !== name);
   return plan(

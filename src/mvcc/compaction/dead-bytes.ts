@@ -49,7 +49,7 @@ export async function subtractLive(
     for (let at = 0; at <= entry.olderCount; at++) {
       const main = entry.mainAt(at);
       const sized = entry.sizedAt(at);
-      const region = main > 0 ? regions[indexOf(starts, main, codeOf(sized))] : undefined;
+      const region = main > 0 ? regions[lastStartNotAfter(starts, main, codeOf(sized))] : undefined;
       if (region !== undefined) region.deadBytes -= sizeOf(sized) + RECORD_OVERHEAD_BYTES;
       if (++work % VERSIONS_PER_TURN > 0) continue;
       await nextTurn(scope);
@@ -66,7 +66,7 @@ function placeOf(key: Buffer, laterCodes = 0): Place {
 }
 
 /** The last of the ascending places that is not after this one; 0 if there is none. */
-function indexOf(starts: readonly Place[], main: number, code: number): number {
+function lastStartNotAfter(starts: readonly Place[], main: number, code: number): number {
   let low = 0;
   for (let high = starts.length - 1; low < high; ) {
     const middle = (low + high + 1) >>> 1;

@@ -8,7 +8,7 @@
  * 3. Replace the manifest by one that lists the pieces, and remove the table.
  * 4. On a small volume, replace each group in the same way, by tables that do not overlap.
  *
- * The records are the same after each step, so a crash can end it anywhere, and earlier versions can open the result.
+ * The records are the same after each step, so a crash can end it anywhere, and the data format does not change.
  */
 import { join } from 'node:path';
 import { roomIn } from '../free-bytes.js';
@@ -38,7 +38,7 @@ import { prefixedRange } from './scan.js';
 import { groupsOf, MAX_GROUP_BYTES, sizeOfAll, type TableGroup } from './table-groups.js';
 
 const KEY_BUCKET = prefixedRange('key');
-/** Borders are chosen as if a table had all its bytes at its first key. The next round knows better. */
+/** Borders are estimates, which count all bytes of a table at its first key. So the cut is repeated. */
 const MAX_ROUNDS = 4;
 
 interface LeveledTable extends Table {

@@ -41,7 +41,7 @@ interface Migration {
  * Migrates a store, or creates an empty one. No revision is copied.
  *
  * 1. All other records are copied to the metadata, which is synced. After a crash this is repeated, and
- *    an earlier version can still open the store.
+ *    the version that wrote it can still open the store.
  * 2. The new format is stored, in a table of its own.
  *
  * The rest is done while the store is in use: `removeOldMetadata` deletes the originals, and

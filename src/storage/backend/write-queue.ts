@@ -72,7 +72,7 @@ export class WriteQueue {
   #liveRecords: number;
   #liveBytes: number;
   #flushed: StorePosition;
-  /** The statistics are still stored under the key of an earlier version. */
+  /** The statistics are still stored under the key of early builds of 0.1.0. */
   #hasOldLive = false;
   /** An entry is being applied. Its records may only be written together with its position. */
   #isEntryOpen = false;

@@ -189,7 +189,7 @@ export function withSteps(
   members: readonly NamedMember[],
   isCluster: boolean,
 ): EndpointReport[] {
-  // An earlier kvorum gives the same advice with and without a quorum.
+  // A kvorum up to early 0.3.0 gives the same advice with and without a quorum.
   const reports = answers.map((report) => ({
     ...report,
     findings: withUsableAdvice(report.findings),
@@ -221,7 +221,7 @@ function causeOf({ message }: Error, { lastFailure }: Connection): string {
 const nameInPosition = (report: EndpointReport): string | undefined =>
   report.position?.members.find(({ id }) => id === memberIdOf(report))?.name;
 
-/** What can be found out about an etcd or an earlier kvorum. */
+/** What can be found out about an etcd or kvorum 0.1.0, which report no findings. */
 function infer(status: StatusResponse, witness = '', backup = ''): Told {
   const alarm = (name: string) => status.errors.find((error) => error.includes(name));
   const inState = (state: string) => witness.startsWith(`${state}:`) && '';

@@ -1,6 +1,6 @@
 /**
  * Finds keys whose versions are in two tables of the same level. LevelDB 1.20 creates such tables if it merges while there
- * is a snapshot, which earlier versions of this store had. It may later move only the first table, with the newest
+ * is a snapshot, which early builds of 0.1.0 had. It may later move only the first table, with the newest
  * version, so that an older one is visible again.
  */
 import type { KeyValueStore } from '../key-value-store.js';
