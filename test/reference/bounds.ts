@@ -163,7 +163,12 @@ const databaseBounds = (small: Small): Bound[] => [
     'headroom',
   ],
   ['`*.log.broken`', 'those of one power failure', '`repairLogs`', 'headroom'],
-  ['old tables that a reader keeps', 'the size of the store for each reader', 'the budget', 'headroom'],
+  [
+    'old tables that a reader keeps',
+    'the size of the store for each reader',
+    'the budget',
+    'headroom',
+  ],
 ];
 
 const logBounds = (small: Small): Bound[] => [
