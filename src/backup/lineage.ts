@@ -5,7 +5,7 @@
  * empty does not displace the backup of that data.
  *
  * Each timeline has a file `line-…`, whose name identifies its lineage. kvorum 0.1.0 ignores
- * this file, and write none.
+ * this file, and writes none.
  */
 
 import { shellLine } from '../base/shell-line.js';
