@@ -7,5 +7,4 @@ export {
   registriesOf,
   resourceOf,
 } from './keys.js';
-export { type Lifecycle, lifecycleOf, type Owner } from './lifecycle.js';
-export { isBoundToKey, type StoredForm, storedFormOf } from './stored-form.js';
+export { lifecycleOf } from './lifecycle.js';

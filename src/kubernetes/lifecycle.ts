@@ -14,6 +14,10 @@ export interface Lifecycle {
   readonly kind: string;
   /** A controller deletes an object whose owners are missing. */
   readonly owners: readonly Owner[];
+  /** A controller writes it, not people. */
+  readonly hasController: boolean;
+  /** It runs nothing, and only keeps the template of a rollout. */
+  readonly isRolloutRecord: boolean;
   readonly finalizers: readonly string[];
   readonly isBeingDeleted: boolean;
   readonly deletionTimestamp: string | undefined;
@@ -56,11 +60,29 @@ export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined
     id: idOf(object.kind, metadata),
     kind,
     owners,
+    hasController: hasController(kind, metadata),
+    isRolloutRecord:
+      kind === 'apps/ControllerRevision' ||
+      (kind === 'apps/ReplicaSet' && fieldsOf(object.spec).replicas === 0),
     finalizers: textsOf(metadata.finalizers),
     isBeingDeleted: deletionTimestamp !== undefined,
     deletionTimestamp,
     addresses: kind === 'Service' ? addressesOf(fieldsOf(object.spec)) : [],
   };
+}
+
+function hasController(kind: string, metadata: Fields): boolean {
+  if (kind === 'coordination.k8s.io/Lease') return true;
+  if (kind !== 'Endpoints')
+    return listOf(metadata.ownerReferences).some((owner) => fieldsOf(owner).controller === true);
+  // Endpoints have no owner. The label exists since Kubernetes 1.33, and the annotation is missing after a pod's deletion.
+  return (
+    'endpoints.kubernetes.io/managed-by' in fieldsOf(metadata.labels) ||
+    'endpoints.kubernetes.io/last-change-trigger-time' in fieldsOf(metadata.annotations) ||
+    listOf(metadata.managedFields).some(
+      (one) => fieldsOf(one).manager === 'kube-controller-manager',
+    )
+  );
 }
 
 function addressesOf({ ports, healthCheckNodePort, clusterIP = '', clusterIPs }: Fields): string[] {

@@ -29,26 +29,38 @@ const NO_BITS = 0n;
  */
 export function* readFields(message: Uint8Array): Generator<WireField> {
   const reader = new Reader(message);
-  while (!reader.isAtEnd) {
-    const tag = reader.varint();
-    const number = Number(tag >> 3n);
-    if (number === 0) throw reader.error('a field without a number');
-    switch (Number(tag & 7n)) {
-      case VARINT:
-        yield { number, bits: reader.varint(), bytes: undefined };
-        break;
-      case FIXED64:
-        yield { number, bits: reader.fixed(8), bytes: undefined };
-        break;
-      case BYTES:
-        yield { number, bits: NO_BITS, bytes: reader.bytes(Number(reader.varint())) };
-        break;
-      case FIXED32:
-        yield { number, bits: reader.fixed(4), bytes: undefined };
-        break;
-      default:
-        throw reader.error('a field of an unknown kind');
-    }
+  while (!reader.isAtEnd) yield readField(reader);
+}
+
+export interface WholeField extends WireField {
+  /** With its tag. */
+  readonly whole: Uint8Array;
+}
+
+/** @throws MessageError */
+export function splitFields(message: Uint8Array): WholeField[] {
+  const reader = new Reader(message);
+  const fields: WholeField[] = [];
+  for (let start = 0; !reader.isAtEnd; start = reader.position)
+    fields.push({ ...readField(reader), whole: message.subarray(start, reader.position) });
+  return fields;
+}
+
+function readField(reader: Reader): WireField {
+  const tag = reader.varint();
+  const number = Number(tag >> 3n);
+  if (number === 0) throw reader.error('a field without a number');
+  switch (Number(tag & 7n)) {
+    case VARINT:
+      return { number, bits: reader.varint(), bytes: undefined };
+    case FIXED64:
+      return { number, bits: reader.fixed(8), bytes: undefined };
+    case BYTES:
+      return { number, bits: NO_BITS, bytes: reader.bytes(Number(reader.varint())) };
+    case FIXED32:
+      return { number, bits: reader.fixed(4), bytes: undefined };
+    default:
+      throw reader.error('a field of an unknown kind');
   }
 }
 
@@ -69,6 +81,10 @@ class Reader {
 
   constructor(message: Uint8Array) {
     this.#message = message;
+  }
+
+  get position(): number {
+    return this.#position;
   }
 
   get isAtEnd(): boolean {

@@ -7,6 +7,8 @@ import { type Fields, isFields, type Value } from './yaml.js';
 export interface StoredForm {
   /** The provider and its key, such as `aescbc:v1:key1`; empty if the object is not encrypted. */
   readonly encryption: string;
+  /** A KMS changes its key under the same name, and usually goes on reading the earlier ones. */
+  readonly kmsKeyId?: string | undefined;
   /** Encryption hides the rest. */
   readonly encoding?: 'protobuf' | 'json' | 'cbor';
   readonly apiVersion?: string;
@@ -23,7 +25,11 @@ const MAX_KEY_ID_BYTES = 1024;
 /** Undefined if the value is no object, or a broken one. */
 export function storedFormOf(value: Uint8Array): StoredForm | undefined {
   const stored = readStoredValue(value);
-  if (stored.is === 'encrypted') return { encryption: encryptionOf(stored.how, value) };
+  if (stored.is === 'encrypted')
+    return {
+      encryption: stored.how || 'an unknown provider',
+      kmsKeyId: kmsKeyIdOf(stored.how, value),
+    };
   if (stored.is === 'unreadable') {
     const [apiVersion] = stored.what.split(' ');
     return stored.kind && apiVersion ? { encryption: '', apiVersion } : undefined;
@@ -43,18 +49,27 @@ export function storedFormOf(value: Uint8Array): StoredForm | undefined {
 export const isBoundToKey = ({ encryption }: StoredForm): boolean =>
   /^(?:aesgcm|kms):/.test(encryption);
 
-/** A KMS changes its key under the same name, so the id of that key counts too. */
-function encryptionOf(how: string, value: Uint8Array): string {
-  if (!how.startsWith(KMS_V2)) return how || 'an unknown provider';
+/** With these two providers, random bytes follow the key's name, and a few of them may look like a part of it. */
+export function mayBeSameKey(one: string, other: string): boolean {
+  if (one === other) return true;
+  return (
+    /^(?:aesgcm|secretbox):/.test(one) &&
+    (one.startsWith(`${other}:`) || other.startsWith(`${one}:`))
+  );
+}
+
+function kmsKeyIdOf(how: string, value: Uint8Array): string | undefined {
+  if (!how.startsWith(KMS_V2)) return undefined;
+  const prefixBytes = new TextEncoder().encode(`k8s:enc:${how}:`).length;
   try {
-    for (const { number, bytes } of readFields(value.subarray(`k8s:enc:${how}:`.length))) {
+    for (const { number, bytes } of readFields(value.subarray(prefixBytes))) {
       if (number === KEY_ID_FIELD && bytes !== undefined)
-        return `${how}:${toText(bytes.subarray(0, MAX_KEY_ID_BYTES))}`;
+        return toText(bytes.subarray(0, MAX_KEY_ID_BYTES));
     }
   } catch (error) {
     if (!(error instanceof MessageError)) throw error;
   }
-  return how;
+  return undefined;
 }
 
 function versionsOf({ spec, status }: Fields): NonNullable<StoredForm['definition']> {

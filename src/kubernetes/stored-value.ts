@@ -33,23 +33,41 @@ export type StoredValue =
 
 const ENCRYPTED = 'k8s:enc:';
 /** `k8s` and a zero byte: an object in protobuf follows. */
-const PROTOBUF = 'k8s\0';
+export const PROTOBUF = 'k8s\0';
 /** The API server's prefix before encrypted bytes is shorter than this. */
-const MAX_PREFIX_LENGTH = 300;
+const MAX_PREFIX_LENGTH = 1024;
+const COLON = 0x3a;
+const AES_BLOCK_BYTES = 16;
 
 /** Determines what a value is. Works for any bytes. */
 export function readStoredValue(value: Uint8Array): StoredValue {
-  const beginning = String.fromCharCode(...value.subarray(0, MAX_PREFIX_LENGTH));
-  if (beginning.startsWith(ENCRYPTED)) {
-    const [how = ''] =
-      /^[\w.-]*(?::[\w.-]+){0,2}(?=:)/.exec(beginning.slice(ENCRYPTED.length)) ?? [];
-    return { is: 'encrypted', how };
-  }
+  const beginning = String.fromCharCode(...value.subarray(0, ENCRYPTED.length));
+  if (beginning.startsWith(ENCRYPTED))
+    return { is: 'encrypted', how: providerAndKey(value.subarray(ENCRYPTED.length)) };
   if (beginning.startsWith(PROTOBUF)) return readProtobuf(value.subarray(PROTOBUF.length));
   if (isCbor(value)) return readAsCbor(value);
   const text = toExactText(value);
   if (text === undefined) return { is: 'binary' };
   return (/^\s*[{[]/.test(text) ? readAsJson(text) : undefined) ?? { is: 'text', text };
+}
+
+/**
+ * A key's name may have colons, and only another colon ends it. So it reaches to the last one after which the cipher's
+ * bytes can begin. That is exact for aescbc and a KMS; for the others, see `mayBeSameKey`.
+ */
+function providerAndKey(rest: Uint8Array): string {
+  let how = '';
+  for (let end = 0, parts = 0; end < Math.min(rest.length, MAX_PREFIX_LENGTH); end++) {
+    if (rest[end] !== COLON) continue;
+    const text = toExactText(rest.subarray(0, end));
+    if (text === undefined || /[\p{C}\p{Zl}\p{Zp}]/u.test(text)) break;
+    const fits = text.startsWith('aescbc:')
+      ? (rest.length - end - 1) % AES_BLOCK_BYTES === 0
+      : !text.endsWith(':');
+    // The provider, its version, and the first part of the name.
+    if (++parts <= 3 || fits) how = text;
+  }
+  return how;
 }
 
 function readProtobuf(envelope: Uint8Array): StoredValue {
@@ -95,7 +113,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
 };
 
 /** The message type of a kind, such as `core.v1.Pod` or `rbac.v1.Role`. */
-function messageOf(apiVersion: string, kind: string): string | undefined {
+export function messageOf(apiVersion: string, kind: string): string | undefined {
   const [version = '', group = ''] = apiVersion.split('/').reverse();
   const name = group === '' ? 'core' : (PACKAGES[group] ?? group.split('.')[0]);
   const message = `${name}.${version}.${kind}`;

@@ -201,7 +201,10 @@ describe('a control plane', () => {
     assert.match(preview, /restart kube-controller-manager.*restart every kube-apiserver/s);
     controllers = await startControllerManager(cleanup, server);
     const flags = /To do this, add: (.*)/.exec(preview)?.[1]?.split(' ') ?? [];
-    assert.match(succeeded(await store.kvorum([...undo, ...flags])), /Done: (\d+) of \1 keys/);
+    const { stdout, stderr, exitCode } = await store.kvorum([...undo, ...flags]);
+    const [, done, all] = /Done: (\d+) of (\d+) keys/.exec(stdout) ?? [];
+    assert.deepEqual([Number(all) - Number(done), exitCode], [1, 1], stdout);
+    assert.match(stderr, /1 key left out.*\n$/);
 
     // The restarted garbage collector knows that the other owner exists.
     await client.call('DELETE', `${club}/configmaps/a`);

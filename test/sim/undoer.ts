@@ -148,7 +148,7 @@ export class Undoer {
     else {
       const end = new HistoryState(cluster, until);
       await plan.addWanted(changedKeys({ rangesIn: async () => [range] }, start, end), () => {});
-      await plan.addUnwanted(newerKeys(start, end, [range], true));
+      await plan.addUnwanted(newerKeys(start, end, [range], true), start);
     }
     await this.#pause();
     await applyPlan(plan, () => {});

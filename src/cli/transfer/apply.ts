@@ -1,10 +1,10 @@
 import { sleep } from '../../base/clock.js';
 import { asError, GrpcCode } from '../../base/errors.js';
+import { isRolloutRecord, objectOf, readable } from '../../kubernetes/restore/index.js';
 import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
-import { type Cluster, isRefusal } from './cluster.js';
-import { objectOf, readable } from './objects.js';
-import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
+import { isRefusal } from './cluster.js';
+import { type Change, isSame, type Plan } from './plan.js';
 import { inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
 
@@ -16,6 +16,8 @@ import { shortKey, Tally } from './tally.js';
 const STAGE_PAUSE_MS = 1000;
 /** Real chains of owners need about half as many. */
 const MAX_PAUSES = 16;
+/** How often a write may lose the race against a controller's report. */
+const MAX_RENEWALS = 20;
 
 /** `done`: the key is as wanted. The others say why it was left alone. */
 export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
@@ -39,12 +41,12 @@ export async function applyPlan(
   const { cluster } = plan.present;
   let done = 0;
   let pauses = 0;
-  for await (const { writes, canWait } of plan.stages()) {
-    if (canWait && done > 0 && pauses++ < MAX_PAUSES) await sleep(cluster.clock, STAGE_PAUSE_MS);
+  for await (const { writes, needsPause } of plan.stages()) {
+    if (needsPause && pauses++ < MAX_PAUSES) await sleep(cluster.clock, STAGE_PAUSE_MS);
     for await (const batch of inBatches(writes)) {
       const results = await Promise.allSettled(
         batch.map(async (change) => {
-          keys[await write(cluster, change, plan.options.endedLeases)].add(change.key);
+          keys[await write(plan, change)].add(change.key);
         }),
       );
       for (const [at, result] of results.entries()) {
@@ -60,12 +62,12 @@ export async function applyPlan(
   return keys;
 }
 
-/** The objects of Kubernetes that were to be created, but are gone or made anew. Those with a lease may end. */
+/** The objects of Kubernetes that were to be written, but are gone or made anew. Those with a lease may end. */
 export async function missingObjects(plan: Plan): Promise<Tally> {
   const missing = new Tally();
   for await (const batch of inBatches(plan.changes())) {
     const objects = batch.filter(
-      ({ action, place, lease }) => action === 'create' && lease === 0n && place.id !== undefined,
+      (change) => change.place.id !== undefined && change.lease === 0n && !isRolloutRecord(change),
     );
     await Promise.all(
       objects.map(async ({ key, place }) => {
@@ -79,35 +81,43 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
   return missing;
 }
 
-async function write(cluster: Cluster, change: Change, endedLeases: EndedLeases): Promise<Outcome> {
+async function write(
+  plan: Plan,
+  change: Change,
+  endedLeases = plan.options.endedLeases,
+): Promise<Outcome> {
   try {
-    return await writeGuarded(cluster, change);
+    return await writeGuarded(plan, change);
   } catch (error) {
     if (isTooLarge(error)) return 'tooLarge';
     if (!isRefusal(error, 'LeaseNotFound')) throw error;
   }
   if (endedLeases === 'skip') return 'ended';
-  if (endedLeases === 'permanent') return write(cluster, { ...change, lease: 0n }, 'skip');
+  if (endedLeases === 'permanent') return write(plan, { ...change, lease: 0n }, 'skip');
   // With its old id, a lease is shared by the same keys, also in a second run, and its holder can renew it.
-  await cluster
+  await plan.present.cluster
     .call(Lease.methods.leaseGrant, { id: change.lease, ttl: endedLeases })
     .catch((error: unknown) => {
       if (!isRefusal(error, 'LeaseExist')) throw error;
     });
-  return write(cluster, change, 'skip');
+  return write(plan, change, 'skip');
 }
 
-async function writeGuarded(cluster: Cluster, change: Change): Promise<Outcome> {
+async function writeGuarded(plan: Plan, change: Change, renewals = 0): Promise<Outcome> {
   const { key, value, lease, guard } = change;
   const deletes = change.action === 'delete';
-  const { succeeded, responses } = await cluster.call(KV.methods.txn, {
+  const { succeeded, responses } = await plan.present.cluster.call(KV.methods.txn, {
     compare: [{ key, target: Target.MOD, modRevision: guard }],
     success: [deletes ? { requestDeleteRange: { key } } : { requestPut: { key, value, lease } }],
     failure: [{ requestRange: { key } }],
   });
   if (succeeded) return 'done';
   const current = responses[0]?.responseRange?.kvs[0];
-  return (deletes ? current === undefined : isSame(current, change)) ? 'done' : 'changed';
+  if (current === undefined) return deletes ? 'done' : 'changed';
+  if (!deletes && isSame(current, change)) return 'done';
+  if (guard === 0 && isRolloutRecord(change)) return 'done';
+  const renewed = renewals < MAX_RENEWALS ? await plan.renew(change, current) : undefined;
+  return renewed === undefined ? 'changed' : writeGuarded(plan, renewed, renewals + 1);
 }
 
 const isTooLarge = (error: unknown): boolean =>

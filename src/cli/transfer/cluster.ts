@@ -146,6 +146,16 @@ export class PresentState extends HistoryState {
     return this.cluster.call(KV.methods.range, request);
   }
 
+  /** Undefined if the key did not exist, or the revision is compacted. */
+  async valueAt(key: Buffer, revision: number): Promise<Buffer | undefined> {
+    try {
+      return (await this.cluster.call(KV.methods.range, { key, revision })).kvs[0]?.value;
+    } catch (error) {
+      if (!isRefusal(error, 'Compacted')) throw error;
+      return undefined;
+    }
+  }
+
   /**
    * For a key that does not exist. A compaction removes the evidence, and etcd shows only whether the key
    * existed at that revision.

@@ -91,7 +91,7 @@ export const importKeys: Command = {
     if (path === undefined || given.length > 1) {
       throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
     }
-    const run = new PlanRun(options, terminal);
+    const run = new PlanRun(options, terminal, { scope: { createsAll: true } });
     const renaming = new Renaming(options);
     const cluster = await connect(session);
     const reader = new EntryReader(options.boolean('allow-empty-values'));
@@ -116,7 +116,7 @@ export const importKeys: Command = {
         terminal.writeError(`note: ${note}\n`);
       const mustAsk = plan.keys.replace.count > 0 && !options.boolean('yes');
       await run.show(plan, mustAsk || options.boolean('dry-run'));
-      if (plan.writes === 0 || options.boolean('dry-run')) return;
+      if (options.boolean('dry-run')) return;
       if (mustAsk) throw new Error(`the file would replace values.\n${run.confirmation(plan)}`);
       await run.apply(plan);
     });
@@ -162,7 +162,12 @@ export const undo: Command = {
       const deletions = new NamespaceDeletions(cluster, false);
       return (await deletions.at(prefix.toString('latin1'), namespace, since))?.end;
     };
-    const run = new PlanRun(options, terminal, { source, until, endAfter });
+    const run = new PlanRun(options, terminal, {
+      source,
+      until,
+      endAfter,
+      scope: { named: selection.prefix },
+    });
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(
         '--rev or --at is required; "kvorum history KEY" and "kvorum history --prefix P" show both',
@@ -183,7 +188,7 @@ export const undo: Command = {
           );
         if (end !== undefined) {
           await addWanted(changedKeys(selection, past, end), 0);
-          return plan.addUnwanted(newerKeys(past, end, await selection.rangesIn(end), true));
+          return plan.addUnwanted(newerKeys(past, end, await selection.rangesIn(end), true), past);
         }
         const ranges = await selection.rangesIn(past);
         const total = await countIn(past, ranges);
@@ -197,14 +202,14 @@ export const undo: Command = {
         ? source.withHistory(cluster, newest, compare)
         : source.withSaved(id, compare));
       await run.show(plan, options.boolean('dry-run') || !options.boolean('yes'));
-      if (plan.writes === 0 || options.boolean('dry-run')) return;
-      if (selection.namespace !== '') {
+      if (options.boolean('dry-run')) return;
+      if (selection.namespace !== '' && plan.writes > 0) {
         terminal.write(
           'note: what belongs to no namespace does not come back, such as PersistentVolumes and CustomResourceDefinitions\n',
         );
       }
       if (options.boolean('yes')) await run.apply(plan);
-      else terminal.write(`${run.confirmation(plan)}\n`);
+      else if (plan.writes > 0) terminal.write(`${run.confirmation(plan)}\n`);
     });
   },
 };

@@ -2,6 +2,7 @@
 import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
+import type { Scope } from '../../kubernetes/restore/index.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { shortDifference } from '../etcdctl/value-text.js';
@@ -42,6 +43,7 @@ export const PLAN_OPTIONS = [
 
 /** What differs between `undo` and `import`. */
 interface Origin {
+  readonly scope: Scope;
   /** See {@link Source.sameMomentFlag}. */
   readonly source?: Pick<Source, 'sameMomentFlag'>;
   /** The default of `--unchanged-since`. */
@@ -91,7 +93,7 @@ export class PlanRun {
   readonly #origin: Origin;
 
   /** @throws UsageError */
-  constructor(options: OptionValues, terminal: Terminal, origin: Origin = {}) {
+  constructor(options: OptionValues, terminal: Terminal, origin: Origin) {
     this.#origin = origin;
     this.#options = options;
     this.#terminal = terminal;
@@ -117,7 +119,12 @@ export class PlanRun {
     const since = Math.min(end ?? given, newest);
     const spool = new FileSpool(tempDirectoryOf(this.#options));
     const allowsOtherEncodings = this.#options.boolean('allow-other-encodings');
-    const options = { since, endedLeases: this.#endedLeases, allowsOtherEncodings };
+    const options = {
+      ...this.#origin.scope,
+      since,
+      endedLeases: this.#endedLeases,
+      allowsOtherEncodings,
+    };
     await work(new Plan(new PresentState(cluster, newest), options, spool)).finally(() =>
       spool.close(),
     );
@@ -147,13 +154,15 @@ export class PlanRun {
       keys.ended.describe('left out, because the lease has ended (see --ended-leases)'),
       keys.changed.describe('changed meanwhile, and left alone (see --unchanged-since)'),
       keys.newer.describe('created later, and kept (see --delete-newer)'),
+      keys.running.describe(
+        "kept as Kubernetes' controllers have them (to take one back, undo its key alone)",
+      ),
       line(keys.same.count, 'already right'),
       this.#origin.until !== undefined && plan.present.mayMissDeletions && keys.create.count > 0
         ? UNSEEN_DELETIONS
         : '',
-      plan.sideEffects.describe(),
-      plan.encodings.describe(),
-      plan.writes === 0 ? 'Nothing to change.\n' : '',
+      plan.objects.describe(),
+      plan.writes + keys.unsafe.count === 0 ? 'Nothing to change.\n' : '',
     ];
     this.#terminal.write(parts.join(''));
   }
@@ -162,8 +171,18 @@ export class PlanRun {
     return `Nothing was changed. To do this, add: ${this.#sameMomentFlag}--yes --unchanged-since=${options.since}`;
   }
 
-  /** @throws CommandError if the cluster refuses a key */
+  /** @throws CommandError if the cluster refuses a key, or an object is left out */
   async apply(plan: Plan): Promise<void> {
+    if (plan.writes > 0) await this.#write(plan);
+    const { count } = plan.keys.unsafe;
+    if (count > 0)
+      throw new CommandError(
+        EXIT.error,
+        `${keysText(count)} left out, which the API server may be unable to read: see the warning above`,
+      );
+  }
+
+  async #write(plan: Plan): Promise<void> {
     const terminal = this.#terminal;
     const again = `run the command again with ${this.#sameMomentFlag}--unchanged-since=${plan.options.since}`;
     terminal.writeError(`Writing. If this is interrupted, ${again}\n`);
@@ -182,7 +201,7 @@ export class PlanRun {
       keys.ended.describe('left out, because the lease has ended meanwhile'),
       keys.tooLarge.describe('too large for a transaction'),
       missing.describe('deleted again, or made anew by a controller'),
-      `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes)}.\n`,
+      `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes + plan.keys.unsafe.count)}.\n`,
     ];
     terminal.write(parts.join(''));
     if (missing.first !== undefined) {
@@ -192,8 +211,6 @@ export class PlanRun {
           'That also takes back the writes made since, so read its list\n',
       );
     }
-    if (plan.keys.unsafe.count > 0)
-      terminal.writeError(`warning: ${keysText(plan.keys.unsafe.count)} left out: see above\n`);
     if (plan.order.stopsDeletion) {
       terminal.write(
         'note: if the namespace was terminating, its controller may delete once more. Check in a minute, without --yes and --unchanged-since\n',

@@ -1,17 +1,15 @@
 import { bytesOfText } from '../../base/byte-text.js';
 import { crc32c } from '../../base/crc32c.js';
+import { NO_OBJECT, objectOf, type Place, WriteOrder } from '../../kubernetes/restore/index.js';
 import { Lease } from '../../proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { PresentState } from './cluster.js';
-import { Encodings } from './encodings.js';
-import { objectOf } from './objects.js';
-import { SideEffects } from './side-effects.js';
+import { type CheckOptions, ObjectChecks } from './object-checks.js';
 import type { Spool } from './spool.js';
-import { EMPTY, type Entry, inBatches, type Wanted } from './state.js';
+import { EMPTY, type Entry, inBatches, rangeOfKey, type State, type Wanted } from './state.js';
 import { shortKey, Tally } from './tally.js';
-import { canWait, NO_OBJECT, type Place, WriteOrder } from './write-order.js';
 
-/** The first three write. `unsafe`: the API server may be unable to decode it. */
+/** The first three write. `unsafe`: the API server may be unable to decode it. `running`: left to Kubernetes' controllers. */
 const ACTIONS = [
   'create',
   'replace',
@@ -21,6 +19,7 @@ const ACTIONS = [
   'ended',
   'newer',
   'unsafe',
+  'running',
 ] as const;
 export type Action = (typeof ACTIONS)[number];
 const isWrite = (action: Action): boolean => ACTIONS.indexOf(action) < 3;
@@ -37,7 +36,7 @@ export interface Change extends Entry {
 
 export interface Stage {
   readonly writes: AsyncIterable<Change>;
-  readonly canWait: boolean;
+  readonly needsPause: boolean;
 }
 
 type Decision = Omit<Change, 'place'>;
@@ -48,12 +47,10 @@ interface Found {
   readonly hasChanged: boolean;
 }
 
-export interface PlanOptions {
+export interface PlanOptions extends CheckOptions {
   /** Keys that have changed after this revision are left alone. At most that of the present. */
   readonly since: number;
   readonly endedLeases: EndedLeases;
-  /** Also write objects that the API server may be unable to decode. */
-  readonly allowsOtherEncodings?: boolean;
 }
 
 /** Keys that are not in order are searched for duplicates in rounds, each with about this much memory. */
@@ -71,8 +68,7 @@ export class Plan {
   readonly present: PresentState;
   readonly options: PlanOptions;
   readonly order = new WriteOrder();
-  readonly sideEffects = new SideEffects();
-  readonly encodings: Encodings;
+  readonly objects: ObjectChecks;
   readonly keys = Object.fromEntries(ACTIONS.map((action) => [action, new Tally()])) as Record<
     Action,
     Tally
@@ -85,7 +81,7 @@ export class Plan {
     this.present = present;
     this.options = options;
     this.#spool = spool;
-    this.encodings = new Encodings(present, options.allowsOtherEncodings === true);
+    this.objects = new ObjectChecks(present, options);
   }
 
   get writes(): number {
@@ -116,21 +112,22 @@ export class Plan {
     if (!isAscending) await this.#refuseDuplicates(Math.ceil(keyBytes / ROUND_BYTES));
   }
 
-  /** Adds a key that the cluster has, but that is not wanted. To delete it, `current` must have its value. */
-  addNewer(current: KeyValue, deletes: boolean): Promise<void> {
-    const deletion = current.modRevision > this.options.since ? 'changed' : 'delete';
-    const found = { ...current, value: EMPTY, guard: current.modRevision };
-    return this.#add({ ...found, action: deletes ? deletion : 'newer' }, current);
+  /** Adds a key that the cluster has, but `past` lacks. To delete it, `current` must have its value. */
+  async addNewer(current: KeyValue, past: State, deletes: boolean): Promise<void> {
+    const action = deletes ? await this.#decideDeletion(current, past) : 'newer';
+    return this.#add({ ...current, value: EMPTY, guard: current.modRevision, action }, current);
   }
 
   /** Adds keys that must not exist, whether or not they still do. */
-  async addUnwanted(entries: AsyncIterable<Entry>): Promise<void> {
+  async addUnwanted(entries: AsyncIterable<Entry>, past: State): Promise<void> {
     for await (const batch of inBatches(entries)) {
       const answers = await Promise.all(batch.map(({ key }) => this.present.range({ key })));
       for (const [at, { key }] of batch.entries()) {
         const current = answers[at]?.kvs[0];
         const absent = { key, value: EMPTY, lease: 0n, guard: 0, action: 'same' } as const;
-        await (current === undefined ? this.#add(absent, undefined) : this.addNewer(current, true));
+        await (current === undefined
+          ? this.#add(absent, undefined)
+          : this.addNewer(current, past, true));
       }
     }
   }
@@ -142,8 +139,41 @@ export class Plan {
 
   /** The writes in stages. A stage may begin when the one before it is complete. */
   async *stages(): AsyncGenerator<Stage> {
-    for (const stage of await this.order.stages(() => this.#places()))
-      yield { writes: this.#writesOf(stage), canWait: canWait(stage) };
+    let previous: number | undefined;
+    for (const stage of await this.order.stages(() => this.#places())) {
+      const needsPause = previous !== undefined && this.order.needsPause(previous, stage);
+      yield { writes: this.#writesOf(stage), needsPause };
+      previous = stage;
+    }
+  }
+
+  /** For a write whose key has changed since the plan was made: the same write again, unless people have changed it. */
+  async renew(change: Change, current: KeyValue): Promise<Change | undefined> {
+    if (change.guard === 0 || (await this.#hasChanged(current, this.present.revision)))
+      return undefined;
+    const value =
+      change.action === 'delete'
+        ? EMPTY
+        : await this.objects.controllers.valueFor(change, current.value);
+    return value && { ...change, value, guard: current.modRevision };
+  }
+
+  /** A controller reports in an object's status all the time. That is no change which an undo would destroy. */
+  async #hasChanged(current: KeyValue, since: number): Promise<boolean> {
+    if (current.modRevision <= since) return false;
+    const earlier = () => this.present.valueAt(current.key, since);
+    return (
+      current.createRevision > since ||
+      !(await this.objects.controllers.areOnlyWriters(current, earlier))
+    );
+  }
+
+  async #decideDeletion(current: KeyValue, past: State): Promise<Action> {
+    const namespace = await this.objects.controllers.namespaceKeeping(current);
+    // A newer namespace goes too, with all that is in it.
+    if (namespace && (await past.probe(rangeOfKey(Buffer.from(namespace, 'latin1')))).count > 0)
+      return 'running';
+    return (await this.#hasChanged(current, this.options.since)) ? 'changed' : 'delete';
   }
 
   async *#places(): AsyncGenerator<Place> {
@@ -159,7 +189,8 @@ export class Plan {
   async #find(key: Buffer): Promise<Found> {
     const [current] = (await this.present.range({ key })).kvs;
     const { since } = this.options;
-    if (current !== undefined) return { current, hasChanged: current.modRevision > since };
+    if (current !== undefined)
+      return { current, hasChanged: await this.#hasChanged(current, since) };
     return { current, hasChanged: await this.present.wasDeletedAfter(key, since) };
   }
 
@@ -173,10 +204,13 @@ export class Plan {
     const wanted = { key: entry.key, value: entry.value, lease, guard: current?.modRevision ?? 0 };
     if (hasEnded && endedLeases === 'skip') return { ...wanted, action: 'ended' };
     if (isSame(current, wanted)) return { ...wanted, action: 'same' };
+    const value = await this.objects.controllers.valueFor(entry, current?.value);
+    if (value === undefined) return { ...wanted, action: 'running' };
+    if (isSame(current, { ...wanted, value })) return { ...wanted, action: 'same' };
     if (hasChanged) return { ...wanted, action: 'changed' };
-    if (!(await this.encodings.admits(entry, current))) return { ...wanted, action: 'unsafe' };
+    if (!(await this.objects.admits(entry, current))) return { ...wanted, action: 'unsafe' };
     if (entry.lease !== 0n) this.leased[hasEnded ? 'ended' : 'alive']++;
-    return { ...wanted, action: current === undefined ? 'create' : 'replace' };
+    return { ...wanted, value, action: current === undefined ? 'create' : 'replace' };
   }
 
   #add(decision: Decision, current: Entry | undefined): Promise<void> {
@@ -189,7 +223,7 @@ export class Plan {
     const wanted = deletes ? undefined : decision;
     const write = { key, deletes, current: objectOf(current), wanted: objectOf(wanted) };
     this.keys[action].add(key, [current?.value, wanted?.value]);
-    this.sideEffects.add(write);
+    this.objects.addWrite(write);
     return this.#spool.add(encode({ ...decision, place: this.order.placeOf(write) }));
   }
 

@@ -1,12 +1,12 @@
 import { bytesOfText } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
 import { DEFAULT_REGISTRY, isNamespaceName, resourceOf } from '../../kubernetes/index.js';
+import { objectOf, readable } from '../../kubernetes/restore/index.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { textOption } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
-import { objectOf, readable } from './objects.js';
 import { countIn, keyAfter, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
 import { keysText, shortKey } from './tally.js';
 

@@ -24,7 +24,7 @@ export async function addNewerKeys(
     doubt ??= doubtAbout(past, current);
     if (doubt !== undefined && deletes)
       throw new Error(`${doubt}. So --delete-newer cannot tell what is newer`);
-    await plan.addNewer(current, deletes);
+    await plan.addNewer(current, past, deletes);
   }
   return doubt;
 }

@@ -85,8 +85,16 @@ test('an EndpointSlice does not wait without its pods', async () => {
   }
 });
 
+test('a namespace that may have been terminating gets time to count as active', async () => {
+  const writes = await writesOf(SHOP, { '/r/namespaces/shop': ENCRYPTED });
+  assert.deepEqual(writes.slice(0, 2), [
+    '0 ms /r/namespaces/shop',
+    '1000 ms /r/deployments/shop/a',
+  ]);
+});
+
 test('in a namespace that exists, controllers get no time to make replacements', async () => {
-  assert.deepEqual(await writesOf(SHOP, { '/r/namespaces/shop': ENCRYPTED }), [
+  assert.deepEqual(await writesOf(SHOP, { '/r/namespaces/shop': object('Namespace-new') }), [
     '0 ms /r/namespaces/shop',
     '0 ms /r/deployments/shop/a',
     '0 ms /r/replicasets/shop/a',

@@ -82,6 +82,7 @@ export async function startApiServer(
 export async function startControllerManager(
   cleanup: Cleanup,
   { kubeconfigFile }: ApiServer,
+  ...flags: string[]
 ): Promise<Daemon> {
   const daemon = new Daemon('kube-controller-manager', [
     `--kubeconfig=${kubeconfigFile}`,
@@ -90,6 +91,7 @@ export async function startControllerManager(
     '--leader-elect=false',
     // It creates this directory, by default in /usr.
     `--flex-volume-plugin-dir=${temporaryDirectory(cleanup)}`,
+    ...flags,
   ]);
   cleanup.after(() => daemon.kill());
   await daemon.start(() => daemon.output.includes('Caches are synced'));

@@ -1,5 +1,4 @@
 import { isNamespace, type ObjectWrite, readable } from './objects.js';
-import { Tally } from './tally.js';
 
 interface SideEffect {
   /** Follows "2 keys". */
@@ -11,6 +10,7 @@ const lacksSome = (items: readonly string[] = [], others: readonly string[] = []
   items.some((item) => !others.includes(item));
 
 const VOLUMES = ['PersistentVolume', 'PersistentVolumeClaim'];
+const WITHOUT_STATUS = /\/(?:secrets|configmaps)\/[^/]+\/[^/]+$/;
 const DEFINITION = 'apiextensions.k8s.io/CustomResourceDefinition';
 
 /** What the API server and its controllers do for a request, but not for a write to the store. */
@@ -30,6 +30,14 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
     appliesTo: ({ deletes, current }) => deletes && current === 'opaque',
   },
   {
+    text: 'that cannot be read here, so their generation and status go back too. After the write, restart kube-controller-manager and their operators',
+    appliesTo: ({ key, current, wanted }) =>
+      current !== undefined &&
+      wanted !== undefined &&
+      [current, wanted].includes('opaque') &&
+      !WITHOUT_STATUS.test(key.toString('latin1')),
+  },
+  {
     text: 'of a namespace or CustomResourceDefinition. Its objects are not deleted with it',
     appliesTo: ({ key, deletes, current }) =>
       deletes && (isNamespace(key, current) || readable(current)?.kind === DEFINITION),
@@ -40,7 +48,7 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
       current === undefined && VOLUMES.includes(readable(wanted)?.kind ?? ''),
   },
   {
-    text: 'with another object of the same name now. The garbage collector will delete what that one owns',
+    text: 'with another object of the same name now. Restart kube-controller-manager after the write, so that it deletes what that one owns',
     appliesTo: ({ current, wanted }) =>
       typeof current === 'object' && typeof wanted === 'object' && current.id !== wanted.id,
   },
@@ -50,34 +58,9 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
   },
 ];
 
-/** The garbage collector's `absentOwnerCache` keeps a UID until the process ends. */
-const ABSENT_OWNERS =
-  'note: if a deleted object owns others, restart kube-controller-manager, best before the write. It remembers that owner as deleted, and may delete what it owns\n';
+/** Why a write needs the operator's attention. */
+export const sideEffectsOf = (write: ObjectWrite): string[] =>
+  SIDE_EFFECTS.flatMap(({ text, appliesTo }) => (appliesTo(write) ? text : []));
 
-/** Collects the writes of a plan that need the operator's attention. */
-export class SideEffects {
-  readonly #found = SIDE_EFFECTS.map((effect) => ({ ...effect, keys: new Tally() }));
-  #hasObjects = false;
-  #bringsBackUids = false;
-
-  add(write: ObjectWrite): void {
-    if (write.current === undefined && write.wanted === undefined) return;
-    this.#hasObjects = true;
-    const { current, wanted } = write;
-    this.#bringsBackUids ||=
-      wanted !== undefined &&
-      (current === undefined || readable(current)?.id !== readable(wanted)?.id);
-    for (const { appliesTo, keys } of this.#found) if (appliesTo(write)) keys.add(write.key);
-  }
-
-  /** Empty if the plan has no object of Kubernetes. */
-  describe(): string {
-    if (!this.#hasObjects) return '';
-    const lists = this.#found.filter(({ keys }) => keys.count > 0);
-    return [
-      'note: these writes bypass the API server, so no validation, admission or ResourceQuota applies\n',
-      this.#bringsBackUids ? ABSENT_OWNERS : '',
-      ...lists.map(({ keys, text }) => `warning: ${keys.describe(text)}`),
-    ].join('');
-  }
-}
+export const bringsBackUid = ({ current, wanted }: ObjectWrite): boolean =>
+  wanted !== undefined && (current === undefined || readable(current)?.id !== readable(wanted)?.id);

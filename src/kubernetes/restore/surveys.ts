@@ -1,13 +1,15 @@
 /** Reads in which forms the API server's objects are stored now. Without the right to read them, it finds none. */
-import {
-  DEFAULT_REGISTRY,
-  registriesOf,
-  type StoredForm,
-  storedFormOf,
-} from '../../kubernetes/index.js';
-import { isRefusal } from './cluster.js';
-import { mayBeObject } from './objects.js';
-import { type Entry, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
+import { DEFAULT_REGISTRY, registriesOf } from '../keys.js';
+import { type StoredForm, storedFormOf } from '../stored-form.js';
+import { mayBeObject, type StoredPair } from './objects.js';
+
+/** The store as it is now. A name is a key in Latin-1, or a prefix if it ends with a slash. */
+export interface StoreReader {
+  has(name: string): Promise<boolean>;
+  read(name: string): AsyncIterable<StoredPair & { readonly modRevision: number }>;
+  /** Whether a read has failed for a lack of rights. */
+  isDenial(error: unknown): boolean;
+}
 
 /** Far more than the kinds of a cluster. What is known is then forgotten, and read again. */
 const MAX_REMEMBERED = 20_000;
@@ -17,7 +19,7 @@ const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
 /** The keys of the other built-in resources do not name their group. */
 const BUILT_IN_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
 
-const TRAITS = ['encryption', 'encoding', 'apiVersion'] as const;
+const TRAITS = ['encryption', 'kmsKeyId', 'encoding', 'apiVersion'] as const;
 export type Trait = (typeof TRAITS)[number];
 
 /** For each value of a trait, the newest revision of an object with it. */
@@ -31,32 +33,33 @@ interface Survey {
   isComplete: boolean;
 }
 
-export const formOf = ({ value }: Entry): StoredForm | undefined =>
+export const formOf = ({ value }: StoredPair): StoredForm | undefined =>
   mayBeObject(value) ? storedFormOf(value) : undefined;
 
-const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
-
-/** Calls must not overlap. */
 export class Surveys {
-  readonly #present: State;
-  /** Whether a prefix has namespaces below it. */
-  readonly #isRegistry = new Map<string, boolean>();
+  readonly #present: StoreReader;
+  readonly #exists = new Map<string, boolean>();
   readonly #surveys = new Map<string, Survey>();
   readonly #definitions = new Map<string, { readonly definition: Definition }>();
 
-  constructor(present: State) {
+  constructor(present: StoreReader) {
     this.#present = present;
+  }
+
+  has(name: string): Promise<boolean> {
+    return remembered(
+      this.#exists,
+      name,
+      async () => (await this.#ifPermitted(() => this.#present.has(name))) === true,
+    );
   }
 
   /** Only an object leads to a search, so that other data costs no calls. */
   async registryOf(key: string, isObject: boolean): Promise<string | undefined> {
     for (const prefix of registriesOf(key)) {
-      if (!isObject && prefix !== DEFAULT_REGISTRY && !this.#isRegistry.has(prefix)) continue;
-      const isRegistry = await remembered(this.#isRegistry, prefix, async () => {
-        const range = rangeOfPrefix(latin1(`${prefix}namespaces/`));
-        return (await ifPermitted(() => this.#present.probe(range)))?.first !== undefined;
-      });
-      if (isRegistry) return prefix;
+      const namespaces = `${prefix}namespaces/`;
+      if (!isObject && prefix !== DEFAULT_REGISTRY && !this.#exists.has(namespaces)) continue;
+      if (await this.has(namespaces)) return prefix;
     }
     return undefined;
   }
@@ -66,36 +69,38 @@ export class Surveys {
     const [group = '', plural] = resource.split('/');
     if (!group.includes('.') || BUILT_IN_GROUPS.includes(group)) return undefined;
     const key = `${registry}${DEFINITIONS}${plural}.${group}`;
-    const { definition } = await remembered<{ definition: Definition }>(
-      this.#definitions,
-      key,
-      async () => {
-        const found = await ifPermitted(() =>
-          keysIn(this.#present, [rangeOfKey(latin1(key))]).next(),
-        );
-        return { definition: found?.done ? 'missing' : found && formOf(found.value)?.definition };
-      },
-    );
+    const read = async (): Promise<Definition> => {
+      for await (const entry of this.#present.read(key)) return formOf(entry)?.definition;
+      return 'missing';
+    };
+    const { definition } = await remembered(this.#definitions, key, async () => ({
+      definition: await this.#ifPermitted(read),
+    }));
     return definition;
   }
 
   /** A definition that is to be written counts for the objects that follow it. */
-  expect(entry: Entry): void {
+  expect(entry: StoredPair): void {
     const key = entry.key.toString('latin1');
     if (key.includes(DEFINITIONS) && this.#definitions.size < MAX_REMEMBERED)
       this.#definitions.set(key, { definition: formOf(entry)?.definition });
   }
 
-  /** Reads a resource until an object has the value. That is usually its first one. */
+  /** Reads a resource until an object has the value. That is usually its first one. Calls must not overlap. */
   async search(prefix: string, trait: Trait, value: string): Promise<ReadonlyMap<string, number>> {
     const survey = await remembered(this.#surveys, prefix, async () => ({
-      seen: { encryption: new Map(), encoding: new Map(), apiVersion: new Map() },
+      seen: {
+        encryption: new Map(),
+        kmsKeyId: new Map(),
+        encoding: new Map(),
+        apiVersion: new Map(),
+      },
       isComplete: false,
     }));
     const seen = survey.seen[trait];
     if (survey.isComplete || seen.has(value)) return seen;
-    await ifPermitted(async () => {
-      for await (const entry of keysIn(this.#present, [rangeOfPrefix(latin1(prefix))])) {
+    await this.#ifPermitted(async () => {
+      for await (const entry of this.#present.read(prefix)) {
         const form = formOf(entry);
         for (const each of TRAITS) note(survey.seen[each], form?.[each], entry.modRevision);
         if (seen.has(value)) return;
@@ -103,6 +108,15 @@ export class Surveys {
     });
     survey.isComplete = !seen.has(value);
     return seen;
+  }
+
+  async #ifPermitted<T>(read: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!this.#present.isDenial(error)) throw error;
+      return undefined;
+    }
   }
 }
 
@@ -120,13 +134,4 @@ async function remembered<T>(
   if (known.size >= MAX_REMEMBERED) known.clear();
   known.set(name, value);
   return value;
-}
-
-async function ifPermitted<T>(read: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await read();
-  } catch (error) {
-    if (!isRefusal(error, 'PermissionDenied')) throw error;
-    return undefined;
-  }
 }

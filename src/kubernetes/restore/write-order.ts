@@ -1,4 +1,4 @@
-import type { Owner } from '../../kubernetes/index.js';
+import type { Owner } from '../lifecycle.js';
 import { isNamespace, type ObjectWrite, readable } from './objects.js';
 
 /** Far longer than a chain of owners. Each stage reads the whole plan, and owners may form a circle. */
@@ -54,10 +54,6 @@ export interface Place {
 
 export const NO_OBJECT: Place = { stage: STAGE.unowned };
 
-/** Whether the writes of a stage can wait, because no controller can create their objects first. */
-export const canWait = (stage: number): boolean =>
-  stage >= STAGE.inNewNamespace && stage <= STAGE.newNamespace;
-
 /**
  * Orders writes so that Kubernetes' controllers neither delete nor replace what comes back. Of other keys,
  * deletions come first, to make room.
@@ -106,6 +102,15 @@ export class WriteOrder {
     const stages = new Set<number>();
     for await (const place of places()) stages.add(this.stageOf(place));
     return [...stages].sort((a, b) => a - b);
+  }
+
+  /**
+   * Whether Kubernetes needs time between two stages. In a deleted namespace, the garbage collector must see owners
+   * first. And a controller gives up if the API server still takes the namespace for terminating.
+   */
+  needsPause(previous: number, stage: number): boolean {
+    if (previous === STAGE.oldNamespace && this.stopsDeletion) return true;
+    return stage >= STAGE.inNewNamespace && stage <= STAGE.newNamespace;
   }
 
   /** Call it after {@link stages}. */

@@ -2,11 +2,9 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { objectOf } from '../../../src/cli/transfer/objects.js';
-import { SideEffects } from '../../../src/cli/transfer/side-effects.js';
-import { WriteOrder } from '../../../src/cli/transfer/write-order.js';
-import fc from '../../support/fast-check.js';
-import { repositoryRoot } from '../../support/repository.js';
+import { objectOf, sideEffectsOf, WriteOrder } from '../../src/kubernetes/restore/index.js';
+import fc from '../support/fast-check.js';
+import { repositoryRoot } from '../support/repository.js';
 
 const ENCRYPTED = 'k8s:enc:aescbc:v1:key1:…';
 
@@ -19,7 +17,7 @@ const owned = (kind: string, uid: string, ...owners: string[]) =>
 function writeOf(name: string, wanted: string | undefined, current?: string) {
   const key = Buffer.from(name);
   const read = (value?: string) =>
-    value === undefined ? undefined : objectOf({ key, value: Buffer.from(value), lease: 0n });
+    value === undefined ? undefined : objectOf({ value: Buffer.from(value) });
   return { key, deletes: wanted === undefined, wanted: read(wanted), current: read(current) };
 }
 
@@ -104,21 +102,14 @@ test('encrypted objects are ordered by their resource, below any prefix', async 
 test('an object in CBOR has its owners and finalizers too', () => {
   const file = join(repositoryRoot, 'test/data/kubernetes/cbor-object.json');
   const { cbor, json } = JSON.parse(readFileSync(file, 'utf8'));
-  const read = (value: Buffer) => objectOf({ key: Buffer.from('/k'), value, lease: 0n });
+  const read = (value: Buffer) => objectOf({ value });
   assert.deepEqual(read(Buffer.from(cbor, 'base64')), read(Buffer.from(json)));
   assert.match(JSON.stringify(read(Buffer.from(json))), /example.com\/cleanup/);
 });
 
 test('a plan names what Kubernetes will not do for it', () => {
-  const warningsOf = (wanted: string | undefined, current?: string) => {
-    const effects = new SideEffects();
-    effects.add(writeOf('/k', wanted, current));
-    return effects
-      .describe()
-      .split('\n')
-      .filter((line) => line.startsWith('warning'))
-      .join();
-  };
+  const warningsOf = (wanted: string | undefined, current?: string) =>
+    sideEffectsOf(writeOf('/k', wanted, current)).join();
   const service = (nodePort: number, port = 80) =>
     object('Service', {}, { spec: { ports: [{ port, nodePort }] } });
   const guarded = object('Service', { finalizers: ['cleanup'] });
@@ -130,6 +121,7 @@ test('a plan names what Kubernetes will not do for it', () => {
   );
   assert.match(warningsOf(undefined, guarded), /finalizers that will not run/);
   assert.match(warningsOf(object('Service'), guarded), /finalizers that will not run/);
+  assert.match(warningsOf(ENCRYPTED, ENCRYPTED), /generation and status go back/);
   assert.match(warningsOf(undefined, ENCRYPTED), /may have finalizers/);
   assert.match(warningsOf(undefined, object('Namespace')), /objects are not deleted with it/);
   assert.match(warningsOf(object('PersistentVolumeClaim')), /does not come back/);

@@ -1,6 +1,10 @@
 /** Recognises the objects of Kubernetes by their values, so the API server may have any `--etcd-prefix`. */
-import { type Lifecycle, lifecycleOf } from '../../kubernetes/index.js';
-import type { Entry } from './state.js';
+import { type Lifecycle, lifecycleOf } from '../lifecycle.js';
+
+export interface StoredPair {
+  readonly key: Buffer;
+  readonly value: Buffer;
+}
 
 /** `opaque`: an object that cannot be read. Undefined: no object. */
 export type StoredObject = Lifecycle | 'opaque' | undefined;
@@ -12,7 +16,7 @@ const PREFIXES = ['k8s', '\xd9\xd9\xf7'];
 export const mayBeObject = (value: Buffer): boolean =>
   PREFIXES.includes(value.toString('latin1', 0, 3)) || value.includes('"apiVersion"');
 
-export const objectOf = (entry: Entry | undefined): StoredObject =>
+export const objectOf = (entry: Pick<StoredPair, 'value'> | undefined): StoredObject =>
   entry !== undefined && mayBeObject(entry.value) ? lifecycleOf(entry.value) : undefined;
 
 export const readable = (object: StoredObject): Lifecycle | undefined =>

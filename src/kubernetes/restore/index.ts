@@ -1,0 +1,7 @@
+/** The rules for writing objects into the store past the API server. The web UI needs none of them. */
+export { Controllers, isRolloutRecord, type Scope } from './controllers.js';
+export { type Doubt, Encodings } from './encodings.js';
+export { type ObjectWrite, objectOf, readable, type StoredPair } from './objects.js';
+export { bringsBackUid, sideEffectsOf } from './side-effects.js';
+export { type StoreReader, Surveys } from './surveys.js';
+export { NO_OBJECT, type Place, WriteOrder } from './write-order.js';

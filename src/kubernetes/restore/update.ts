@@ -1,0 +1,61 @@
+/**
+ * An object that exists goes back as if somebody had applied its old manifest. With its old status, a finished Job
+ * would run again. With its old generation, a controller would take the change for done, or its own cache for stale.
+ */
+import { EditedObject, type Path, toJson } from './edited-object.js';
+import { objectOf, readable } from './objects.js';
+
+const STATUS = ['status'];
+const GENERATION = ['metadata', 'generation'];
+/** A DaemonSet takes each pod with this number for up to date, so no number may come twice. */
+const TEMPLATE_GENERATION = ['metadata', 'annotations', 'deprecated.daemonset.template.generation'];
+/** They change with other fields, and say nothing by themselves. */
+const BOOKKEEPING = [GENERATION, TEMPLATE_GENERATION, ['metadata', 'managedFields']];
+const IDENTITY = ['uid', 'creationTimestamp'].map((name) => ['metadata', name]);
+
+/** What controllers write outside the status, and what the API server lets nobody take back. */
+const RUNNING_FIELDS: ReadonlyMap<string, readonly Path[]> = new Map([
+  ['Pod', ['nodeName', 'schedulingGates', 'ephemeralContainers'].map((name) => ['spec', name])],
+  ['PersistentVolumeClaim', [['spec', 'volumeName']]],
+  ['apps/Deployment', [['metadata', 'annotations', 'deployment.kubernetes.io/revision']]],
+]);
+
+const WORKLOAD = /^(?:apps\/|batch\/|ReplicationController$)/;
+const SELECTOR = ['spec', 'selector'];
+
+/** The value that takes `current` back to `wanted`. It is `current` itself if only controllers have written since. */
+export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean): Buffer {
+  const [then, now] = [wanted, current].map((value) => readable(objectOf({ value })));
+  if (then === undefined || then.kind !== now?.kind) return wanted;
+  const [next, running] = [new EditedObject(wanted), new EditedObject(current)];
+  const agreeOn = (path: Path): boolean => toJson(next.get(path)) === toJson(running.get(path));
+  // A workload that was made anew keeps its UID, and so its pods. The garbage collector would not notice a change of it.
+  if (then.id !== now.id && !(WORKLOAD.test(now.kind) && agreeOn(SELECTOR))) return wanted;
+
+  const kept = next.hasFormOf(running)
+    ? [...IDENTITY, ...(keepsStatus ? [STATUS] : []), ...(RUNNING_FIELDS.get(now.kind) ?? [])]
+    : [];
+  const generations = [GENERATION, TEMPLATE_GENERATION].filter((path) =>
+    /^\d{1,15}$/.test(String(running.get(path))),
+  );
+  if (generations.length === 0 && kept.every(agreeOn)) return wanted;
+  const ignored = [...kept, ...BOOKKEEPING];
+  if (without(wanted, ignored).equals(without(current, ignored))) return current;
+
+  for (const path of kept) next.copy(path, running);
+  for (const path of generations) {
+    const raised = Number(running.get(path)) + 1;
+    next.set(path, path === GENERATION ? raised : String(raised));
+  }
+  return next.toBytes();
+}
+
+/** Both must be readable objects. */
+export const haveSameStatus = (one: Buffer, other: Buffer): boolean =>
+  toJson(new EditedObject(one).get(STATUS)) === toJson(new EditedObject(other).get(STATUS));
+
+function without(value: Buffer, paths: readonly Path[]): Buffer {
+  const object = new EditedObject(value);
+  for (const path of paths) object.delete(path);
+  return object.toBytes();
+}

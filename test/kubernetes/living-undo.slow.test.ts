@@ -1,0 +1,192 @@
+/** Undos under a real API server and its controllers, which are never restarted. Each is followed by a rollout and a scaling. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { type Store, startStore } from '../cli/transfer/support.js';
+import { CleanupList } from '../support/cleanup.js';
+import { UNLESS_FULL } from '../support/size.js';
+import { startApiServer, startControllerManager } from './support/api-server.js';
+import type { KubernetesClient } from './support/client.js';
+import { NODE, podSpec, Shop } from './support/shop.js';
+
+const cleanup = new CleanupList();
+let store: Store;
+let client: KubernetesClient;
+
+async function succeeds(line: string, input = ''): Promise<string> {
+  const output = await store.kvorum(`${line} --yes`, input);
+  assert.match(output, /Done: (\d+) of \1 key/);
+  assert.doesNotMatch(output, /changed meanwhile/);
+  return output;
+}
+
+const undo = (shop: Shop, revision: number, ...flags: string[]) =>
+  succeeds(
+    ['undo', `--kubernetes-namespace=${shop.name}`, `--rev=${revision}`, ...flags].join(' '),
+  );
+
+async function remove(shop: Shop): Promise<void> {
+  await shop.call('DELETE', `${shop.workload}/web`);
+  await shop.untilServing('nothing', 0);
+}
+
+/** Makes a mistake after the revision `good`, and undoes it. */
+type Mistake = (shop: Shop, good: number) => Promise<unknown>;
+
+const OF_EACH_WORKLOAD: Record<string, Mistake> = {
+  async 'a rollout'(shop, good) {
+    await shop.change('bad', 3);
+    const generation = async () =>
+      (await shop.call('GET', `${shop.workload}/web`)).metadata.generation;
+    const bad = await generation();
+    assert.match(
+      await undo(shop, good, '--delete-newer'),
+      /kept as Kubernetes' controllers have them/,
+    );
+    assert.ok((await generation()) > bad);
+    const again = `undo --kubernetes-namespace=${shop.name} --rev=${good}`;
+    assert.doesNotMatch(await store.kvorum(again), new RegExp(`${shop.workload}/${shop.name}`));
+  },
+  async 'one revision, after which the controller has reported'(shop) {
+    const revision = await shop.change('bad', 3);
+    await succeeds(`undo --prefix=/registry/ --rev=${revision - 1} --until=${revision}`);
+  },
+  async 'a deletion'(shop, good) {
+    const uid = async () => (await shop.call('GET', `${shop.workload}/web`)).metadata.uid;
+    const before = await uid();
+    await remove(shop);
+    await undo(shop, good);
+    assert.equal(await uid(), before);
+  },
+  async 'a deletion and a new one of that name'(shop, good) {
+    await remove(shop);
+    await shop.deploy('bad');
+    await undo(shop, good);
+  },
+};
+
+const OTHERS: Record<string, Mistake> = {
+  async "a Service's selector"(shop, good) {
+    await shop.call('PATCH', 'services/web', { spec: { selector: { app: 'other' } } });
+    await shop.until('no address', async () => !(await shop.call('GET', 'endpoints/web')).subsets);
+    await undo(shop, good);
+  },
+  async 'a deleted Service'(shop, good) {
+    await shop.call('DELETE', 'services/web');
+    await shop.until('no slice', async () => (await shop.list('endpointslices')).length === 0);
+    await undo(shop, good);
+  },
+  async 'a deletion that left orphans'(shop, good) {
+    await shop.call('DELETE', 'deployments/web?propagationPolicy=Orphan');
+    await shop.until('its end', async () => (await shop.list('deployments')).length === 0);
+    await undo(shop, good);
+  },
+  async 'a deletion, with the record of an earlier rollout'(shop) {
+    for (const image of ['earlier', 'good']) await shop.change(image, 2);
+    const earlier = (await shop.list('replicasets')).find(({ spec }) => spec.replicas === 0);
+    const good = await store.revision();
+    await remove(shop);
+    await shop.until('its end', async () => (await shop.list('replicasets')).length === 0);
+    await undo(shop, good);
+    assert.equal(
+      (await shop.call('GET', `replicasets/${earlier?.metadata.name}`)).metadata.uid,
+      earlier?.metadata.uid,
+    );
+  },
+  async 'a slice that is named'(shop, good) {
+    const [slice] = await shop.list('endpointslices');
+    await shop.change('bad', 3);
+    await undo(shop, good);
+    await shop.untilServing('good', 2);
+    await succeeds(
+      `undo /registry/endpointslices/${shop.name}/${slice?.metadata.name} --rev=${good}`,
+    );
+  },
+  async 'a rollout, by an import'(shop) {
+    const file = await store.kvorum(`export --kubernetes-namespace=${shop.name}`);
+    await shop.change('bad', 3);
+    await store.kvorum('import - --yes', file);
+  },
+  async 'a label of a Job that has finished since, beside a Lease with a new holder'(shop) {
+    const metadata = { name: 'a', labels: { is: 'good' } };
+    await shop.call('POST', 'leases', { metadata, spec: { holderIdentity: 'old' } });
+    const template = { spec: { ...podSpec('once'), restartPolicy: 'Never' } };
+    await shop.call('POST', 'jobs', { metadata, spec: { template } });
+    const good = await store.revision();
+    await shop.until(
+      'its end',
+      async () => !!(await shop.call('GET', 'jobs/a')).status.completionTime,
+    );
+    const { status } = await shop.call('PATCH', 'jobs/a', { metadata: { labels: { is: 'bad' } } });
+    await shop.call('PATCH', 'leases/a', { spec: { holderIdentity: 'new' } });
+    await undo(shop, good);
+    assert.deepEqual((await shop.list('jobs?labelSelector=is=good'))[0]?.status, status);
+    assert.equal((await shop.list('pods?labelSelector=job-name=a')).length, 1);
+    assert.equal((await shop.call('GET', 'leases/a')).spec.holderIdentity, 'new');
+  },
+  async 'a pod, a slice and Endpoints that people wrote'(shop) {
+    const metadata = { name: 'own', labels: { is: 'good' } };
+    const objects = {
+      pods: { spec: podSpec('own') },
+      endpoints: { subsets: [{ addresses: [{ ip: '10.2.0.1' }] }] },
+      endpointslices: { addressType: 'IPv4', endpoints: [{ addresses: ['10.2.0.1'] }] },
+    };
+    for (const [resource, fields] of Object.entries(objects))
+      await shop.call('POST', resource, { metadata, ...fields });
+    const good = await store.revision();
+    const resources = Object.keys(objects);
+    for (const change of [{ metadata: { labels: { is: 'bad' } } }, undefined]) {
+      for (const resource of resources)
+        await shop.call(change ? 'PATCH' : 'DELETE', `${resource}/own`, change);
+      await undo(shop, good);
+      for (const resource of resources)
+        assert.equal((await shop.list(`${resource}?labelSelector=is=good`)).length, 1, resource);
+    }
+  },
+  async 'a namespace that is still terminating'(shop) {
+    await shop.call('POST', 'configmaps', { metadata: { name: 'a', finalizers: ['a.io/holds'] } });
+    const good = await store.revision();
+    const path = `/api/v1/namespaces/${shop.name}`;
+    await client.call('DELETE', path);
+    await shop.until('its report', async () =>
+      (await client.send('GET', path)).body.includes('a.io/holds'),
+    );
+    // As its note says, it is repeated if the namespace's controller was just deleting.
+    const line = `undo --kubernetes-namespace=${shop.name} --rev=${good} --yes`;
+    assert.match(await store.kvorum(line), /may delete once more/);
+    await store.kvorum(line);
+  },
+};
+
+describe('the cluster follows a rollout and a scaling after the undo of', {
+  concurrency: 4,
+}, () => {
+  before(async () => {
+    store = await startStore(cleanup);
+    const server = await startApiServer(cleanup, { etcdServers: [store.member.clientUrl] });
+    client = server.client;
+    await client.create('/api/v1/nodes', { metadata: { name: NODE } });
+    // The node sends no heartbeats.
+    await startControllerManager(
+      cleanup,
+      server,
+      '--controllers=*,-nodelifecycle',
+      '--kube-api-qps=500',
+    );
+  });
+  after(() => cleanup.run());
+
+  let shops = 0;
+  for (const workload of ['deployments', 'statefulsets', 'daemonsets']) {
+    const isFirst = workload === 'deployments';
+    for (const [name, mistake] of Object.entries({ ...OF_EACH_WORKLOAD, ...(isFirst && OTHERS) })) {
+      test(`${name} (${workload})`, { skip: !isFirst && UNLESS_FULL }, async () => {
+        const shop = new Shop(client, `shop${++shops}`, workload);
+        await shop.open();
+        await mistake(shop, await store.revision());
+        await shop.untilServing('good', 2);
+        await shop.change('next', 2);
+        await shop.change('next', 3);
+      });
+    }
+  }
+});
