@@ -61,11 +61,12 @@ const NAME = /^[\w.:/@+ -]{0,317}$/;
 const FIELD_NAME = /^(?:\.|f:[\w./-]{1,317}|k:\{"uid":"[\w-]*"\})$/;
 const FINALIZER_NAME = /^(?:\.|v:"[\w./-]{1,317}")$/;
 
-/** The prefixes of Kubernetes and of OpenShift. After the prefix of a tenant, a namespace and a name must follow. */
-const SECRETS_KEY =
-  /^\/(?:registry|kubernetes\.io)\/secrets\/|\/(?:registry|kubernetes\.io)\/secrets\/[^/]+\/[^/]+$/;
+/** The prefixes of Kubernetes and of OpenShift. */
+const SECRETS_KEY = /^\/(?:registry|kubernetes\.io)\/secrets\//;
 /** An API server may have any `--etcd-prefix`, but other programs have such keys too. */
 const POSSIBLE_SECRETS_KEY = /\/secrets\/[^/]+\/[^/]+$/;
+/** How an API server begins an object of the core group. */
+const OBJECT_STARTS = ['k8s\0', '{"apiVersion":"v1","data":'];
 /** In JSON, also inside a string, and in YAML. In CBOR, the letter before the name gives its length. */
 const SECRET_KIND = /kind(?:[\\"'\s:]{1,20}Secret(?:List)?\b|[Ff]Secret|[Jj]SecretList)/;
 /** As the name of a field, in the same spellings. */
@@ -80,7 +81,7 @@ const quotesSecret = (text: string): boolean => SECRET_KIND.test(text) && SECRET
 /** Whether a value that cannot be read as an object may be a Secret, or what is left of one. */
 export function mayBeSecret(text: string, key: string): boolean {
   if (isSecretsKey(key) || quotesSecret(text) || text.includes(PROTOBUF_KIND)) return true;
-  return POSSIBLE_SECRETS_KEY.test(key) && (text.startsWith('k8s') || text.includes('apiVersion'));
+  return POSSIBLE_SECRETS_KEY.test(key) && OBJECT_STARTS.some((start) => text.startsWith(start));
 }
 
 /** The rule for a Secret or a list of them. An API group may have a kind of its own with that name. */

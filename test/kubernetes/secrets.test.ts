@@ -111,9 +111,14 @@ test('references to Secrets, and the values of other programs, are not masked', 
   };
   const gateway = json({ apiVersion: 'a.io/v1', kind: 'Gateway', metadata: { annotations }, spec });
   assert.equal(toDocument(gateway, USUAL).isMasked, false);
-  for (const key of ['/app/secrets/rotation/enabled', '/docker/registry/secrets/enabled'])
-    assert.equal(showValue(Buffer.from('on'), Buffer.from(key)), 'on');
-  assertMasked(Buffer.from('sesame'), `/tenant${KEY}`);
+  for (const key of ['/app/secrets/prod/a', '/docker/registry/secrets/a', `/app${KEY}`]) {
+    for (const value of ['on', 'k8s-prod-1', 'apiVersion: 1\nurl: a', '{\n  "apiVersion": 1\n}']) {
+      assert.equal(showValue(Buffer.from(value), Buffer.from(key)), value);
+      assert.equal(toDocument(Buffer.from(value), { ...USUAL, key }).isMasked, false);
+    }
+  }
+  for (const value of [protobuf, Buffer.from(protobuf).fill(0, 4, 18)])
+    assertMasked(value, `/tenant${KEY}`);
 });
 
 test('a diff shows which masked value has changed, also if its size has not', () => {
