@@ -204,7 +204,8 @@ test('revisions, metadata and WAL of different moments', async (t) => {
     assert.match(await verify(dataDir), /^No damage.*note: there is no WAL/s);
     assert.match(await verify(dataDir, `--wal-dir=${walDir}`), /a part of the data is missing/);
     mkdirSync(walOf(dataDir));
-    assert.match(await verify(dataDir), /its WAL is missing/);
+    assert.match(await verify(dataDir), /^No damage.*note: there is no WAL/s);
+    assert.match(await verify(dataDir, `--wal-dir=${walOf(dataDir)}`), /its WAL is missing/);
   });
 
   await t.test('verify accepts a snapshot whose installation was interrupted', async () => {

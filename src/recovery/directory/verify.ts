@@ -97,8 +97,7 @@ export class Verification {
     const position = await checkOpening(path, this.#dependencies);
     const { consistentIndex } = position;
     if (!(await walExists(disk, walDirectory))) {
-      if (this.#targets.walDir !== '' || (await disk.exists(walDirectory)))
-        return await checkNeverHadLog(consistentIndex, layout, disk);
+      if (this.#targets.walDir !== '') return await checkNeverHadLog(consistentIndex, layout, disk);
       this.notes.push(
         `there is no WAL in ${walDirectory}, and a start needs one: if it is elsewhere, set --wal-dir`,
       );
