@@ -293,6 +293,16 @@ describe("a namespace's deletion", () => {
     assert.match(`${row?.line}`, /--prefix=\/late\/ --at=\S+\.000Z --unchanged-since=\d+$/);
   });
 
+  it('points to the backup once it is compacted, also below a list that is cut off', async () => {
+    await (await begin('/gone/')).finish();
+    await store.kvorum(`compaction ${await store.put({ '/other': '' })}`);
+    await store.put({ '/gone/a': '', '/gone/b': '' });
+    for (const flags of ['/gone/pods/shop/', '/gone/', '/gone/ --limit=1']) {
+      const { stderr } = await store.run(`history --prefix=${flags}`);
+      assert.match(stderr, /is compacted up to revision \d+.* the backup: undo --from/);
+    }
+  });
+
   it('is listed by revisions for a user who may not read the namespace', async () => {
     await (await begin('/rights/')).finish();
     for (const line of [

@@ -128,13 +128,17 @@ function describe({ one, deletion }: Row, prefix: string): [changes: string, fla
 
 function remarkFor({ revisions, more, compactRevision }: RevisionsResponse): string {
   const compacted =
-    compactRevision === 0 ? '' : `The history is compacted up to revision ${compactRevision}.\n`;
+    compactRevision === 0
+      ? ''
+      : `The history is compacted up to revision ${compactRevision}: earlier changes and deletions are not listed. ` +
+        'To undo one, take the keys from the backup: undo --from BACKUP --at TIME.\n';
   if (revisions.length === 0)
     return `The history has no change of a key with this prefix.\n${compacted}`;
   const older = revisions.length < MAX_REVISIONS ? ': --limit=0 shows them' : '';
   return (
     'Each undo line takes back its own row, and keeps later writes. It only shows the changes until you add --yes.\n' +
-    (more ? `There are older revisions${older}.\n` : compacted)
+    (more ? `There are older revisions${older}.\n` : '') +
+    compacted
   );
 }
 
