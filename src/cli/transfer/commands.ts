@@ -30,12 +30,10 @@ const connect = async (session: Session): Promise<Cluster> =>
  * Under `kubectl exec -it` or `ssh -t`, both outputs are one terminal, and all of it lands in the user's file.
  * So there an export says nothing, and keeps its warnings for its last line.
  */
-function withOnlyData(terminal: Terminal, warnings: string[]): Terminal {
-  if (!terminal.showsProgress || !isatty(1)) return terminal;
-  const writeError = (text: string): void => {
-    if (/^(?:warning|note):/.test(text)) warnings.push(text);
-  };
-  return { ...terminal, showsProgress: false, writeError };
+function outputsOf(terminal: Terminal, kept: string[]): Record<'progress' | 'warnings', Terminal> {
+  if (!terminal.showsProgress || !isatty(1)) return { progress: terminal, warnings: terminal };
+  const progress = { ...terminal, showsProgress: false, writeError: () => {} };
+  return { progress, warnings: { ...progress, writeError: (text) => kept.push(text) } };
 }
 
 export const exportKeys: Command = {
@@ -44,8 +42,8 @@ export const exportKeys: Command = {
   options: [...SELECTION_OPTIONS, ...SOURCE_OPTIONS],
   async run(session, invocation) {
     const warnings: string[] = [];
-    const terminal = withOnlyData(session.terminal, warnings);
-    const source = new Source(invocation, terminal);
+    const { warnings: terminal, progress } = outputsOf(session.terminal, warnings);
+    const source = new Source(invocation, terminal, { progress });
     const { selection } = source;
     const write = async (state: State): Promise<void> => {
       await selection.checkNamespace(state, terminal);
@@ -54,7 +52,7 @@ export const exportKeys: Command = {
       const total = await countIn(state, ranges);
       if (total === 0) terminal.writeError(`note: ${selection.nothingText(state.revision)}`);
       let [count, isAscii] = [0, true];
-      await withProgress(terminal, 'Exporting', total, async (onProgress) => {
+      await withProgress(progress, 'Exporting', total, async (onProgress) => {
         terminal.write(firstLine(state.revision));
         for await (const batch of inBatches(keysIn(state, ranges))) {
           const lines = batch.map(lineOf).join('');
@@ -65,7 +63,7 @@ export const exportKeys: Command = {
         }
         terminal.write(lastLine(count, { isAscii, warning: warnings.join('').trimEnd() }));
       });
-      terminal.writeError(`Exported ${keysText(count)}.\n`);
+      progress.writeError(`Exported ${keysText(count)}.\n`);
     };
     if (!source.isHistory) return source.withSaved('', write);
     const cluster = await connect(session);

@@ -72,10 +72,19 @@ interface Unpacked {
 /** Gets the wanted state, and with `--until` the state at that revision. */
 type Work = (state: State, end: State | undefined) => Promise<void>;
 
+interface SourceOptions {
+  readonly until?: number | undefined;
+  /** The line is an earlier one, with the flags that its run has printed. */
+  readonly isRepeated?: boolean;
+  /** Where it says what it reads. */
+  readonly progress?: Terminal;
+}
+
 export class Source {
   readonly selection: Selection;
   readonly #options: OptionValues;
   readonly #terminal: Terminal;
+  readonly #progress: Terminal;
   readonly #from: string;
   readonly #until: number | undefined;
   #moment: Moment;
@@ -83,21 +92,16 @@ export class Source {
   #sameMomentFlag = '';
   #file: Promise<SourceFile | undefined> | undefined;
 
-  /**
-   * `isRepeated`: the line is an earlier one, with the flags that its run has printed.
-   * @throws UsageError
-   */
+  /** @throws UsageError */
   constructor(
     invocation: Invocation,
     terminal: Terminal,
-    {
-      until,
-      isRepeated,
-    }: { readonly until?: number | undefined; readonly isRepeated?: boolean } = {},
+    { until, isRepeated, progress = terminal }: SourceOptions = {},
   ) {
     const { options } = invocation;
     this.#options = options;
     this.#terminal = terminal;
+    this.#progress = progress;
     this.#from = options.text('from');
     this.#until = until;
     // First, because the rest of a mistyped time looks like keys.
@@ -112,7 +116,7 @@ export class Source {
       this.#moment = { revision: options.integer('rev') };
     }
     if (options.isGiven('from') && this.isHistory)
-      this.#say('warning: --from is empty, so the running cluster is read');
+      this.#warn('warning: --from is empty, so the running cluster is read');
     if (options.isGiven('rev') && options.integer('rev') < 1) {
       throw new UsageError('--rev must be 1 or more');
     }
@@ -237,7 +241,7 @@ export class Source {
       });
       try {
         if (file.hasDigest) await file.checkDigest();
-        else this.#say('note: the file has no checksum, so damage in it may go unnoticed');
+        else this.#warn('note: the file has no checksum, so damage in it may go unnoticed');
       } finally {
         await file.close();
       }
@@ -262,7 +266,7 @@ export class Source {
         `the backup is of cluster ${other}, but this is ${clusterId}. To use it all the same, add --cluster=${other}`,
       );
     }
-    if (plan.isLate && plan.last) this.#say(`note: ${lateNote({ ...plan, ...plan.last })}`);
+    if (plan.isLate && plan.last) this.#warn(`note: ${lateNote({ ...plan, ...plan.last })}`);
     const tools = { ...TOOLS, storage };
     const originAt = (unixMs: number): string => `the backup, of ${timeText(unixMs)}`;
     // The next mark of the backup also has writes from shortly before the time.
@@ -294,6 +298,10 @@ export class Source {
   }
 
   #say(line: string): void {
+    this.#progress.writeError(`${line}\n`);
+  }
+
+  #warn(line: string): void {
     this.#terminal.writeError(`${line}\n`);
   }
 }
