@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { type Clock, nextTurn } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
+import { formatBytes } from '../base/go/bytes.js';
+import { formatDuration } from '../base/go/duration.js';
 import { Semaphore } from '../base/semaphore.js';
 import { Maintenance, SnapshotRequest, SnapshotResponse } from '../proto/generated/etcdserverpb.js';
 import { DatabaseSnapshot, type KvorumServer } from '../server/index.js';
@@ -35,6 +37,7 @@ export const STALLED_MS = 60_000;
 /** The parts of a member that a snapshot needs: its state, and the version of the storage format. */
 export type SnapshotSource = {
   readonly backend: KvorumServer['backend'];
+  readonly logger?: KvorumServer['logger'];
   readonly cluster: Pick<KvorumServer['cluster'], 'storageVersion'>;
 };
 
@@ -99,10 +102,19 @@ class SnapshotCall implements StreamReceiver {
 
   async #sendDatabase(): Promise<void> {
     this.#closed.signal.throwIfAborted();
-    const { backend, cluster } = this.#dependencies.server;
+    const { server, clock } = this.#dependencies;
+    const { backend, cluster, logger } = server;
+    const startMs = clock.nowMs();
     const version = cluster.storageVersion ?? '';
     const database = await DatabaseSnapshot.open(backend, this.#closed.signal);
     try {
+      const { sizeBytes } = database;
+      const fields = {
+        'total-bytes': sizeBytes,
+        size: formatBytes(sizeBytes),
+        'storage-version': version,
+      };
+      logger?.info('sending database snapshot to client', fields);
       const digest = createHash('sha256');
       let remainingBytes = database.sizeBytes;
       for await (const blob of database.blocks()) {
@@ -111,6 +123,8 @@ class SnapshotCall implements StreamReceiver {
         await this.#send({ remainingBytes, blob, version });
       }
       await this.#send({ remainingBytes: 0, blob: digest.digest(), version });
+      const took = formatDuration(clock.nowMs() - startMs);
+      logger?.info('successfully sent database snapshot to client', { ...fields, took });
     } finally {
       await database.close();
     }

@@ -15,3 +15,6 @@ export const isOfThisBuild = (code: string): boolean =>
   Object.entries({ GIT_SHA, KVORUM_VERSION }).every(([name, value]) =>
     ['"', "'"].some((quote) => code.includes(`${name} = ${quote}${value}${quote}`)),
   );
+
+/** `3.7` for `3.7.0`, as etcd logs the version of a cluster. */
+export const withoutPatch = (version: string): string => version.split('.', 2).join('.');

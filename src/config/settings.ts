@@ -1,4 +1,5 @@
 import { formatDuration } from '../base/go/duration.js';
+import { SERVER_VERSION } from '../base/version.js';
 import type { AutoCompaction, Config } from './config.js';
 import { FEATURE_GATES } from './feature-gates.js';
 
@@ -8,9 +9,12 @@ import { FEATURE_GATES } from './feature-gates.js';
 export function describeSettings(config: Config): Record<string, unknown> {
   const textOf = ({ text }: { readonly text: string }): string => text;
   return {
+    'etcd-version': SERVER_VERSION,
     name: config.name,
     'data-dir': config.dataDir,
     'wal-dir': config.walDir,
+    'wal-dir-dedicated': config.walDir,
+    'member-dir': `${config.dataDir}/member`,
     'initial-cluster': config.initialCluster,
     'initial-cluster-state': config.initialClusterState,
     'initial-cluster-token': config.initialClusterToken,
@@ -23,6 +27,23 @@ export function describeSettings(config: Config): Record<string, unknown> {
     cors: config.corsOrigins,
     'host-whitelist': config.hostWhitelist,
     ...limits(config),
+    ...discovery(config.discovery),
+  };
+}
+
+/** Without the token and the user, which may contain a password. */
+function discovery(config: Config['discovery']): Record<string, unknown> {
+  return {
+    'discovery-endpoints': config.endpoints.join(),
+    'discovery-dial-timeout': formatDuration(config.dialTimeoutMs),
+    'discovery-request-timeout': formatDuration(config.requestTimeoutMs),
+    'discovery-keepalive-time': formatDuration(config.keepaliveTimeMs),
+    'discovery-keepalive-timeout': formatDuration(config.keepaliveTimeoutMs),
+    'discovery-insecure-transport': config.insecureTransport,
+    'discovery-insecure-skip-tls-verify': config.insecureSkipTlsVerify,
+    'discovery-cert': config.certFile,
+    'discovery-key': config.keyFile,
+    'discovery-cacert': config.trustedCaFile,
   };
 }
 
@@ -45,6 +66,13 @@ function limits(config: Config): Record<string, unknown> {
     'auto-compaction-retention': formatRetention(config.autoCompaction),
     'corrupt-check-time': formatDuration(config.corruptCheckTimeMs),
     'compact-hash-check-time': formatDuration(config.compactHashCheckTimeMs),
+    'initial-election-tick-advance': config.initialElectionTickAdvance,
+    'max-snapshots': config.maxSnapshots,
+    'initial-corrupt-check': config.featureGates.InitialCorruptCheck,
+    'corrupt-check-time-interval': formatDuration(config.corruptCheckTimeMs),
+    'compact-check-time-interval': formatDuration(config.compactHashCheckTimeMs),
+    'auto-compaction-interval': formatRetention(config.autoCompaction),
+    'downgrade-check-interval': formatDuration(config.downgradeCheckTimeMs),
     'unsafe-no-fsync': config.unsafeNoFsync,
     'feature-gates': FEATURE_GATES.filter((gate) => config.featureGates[gate]),
   };

@@ -56,6 +56,7 @@ export async function notifyReady(
   };
   try {
     await run('--ready', '--status=');
+    logger.info('successfully notified init daemon');
     logger.info('notified the service manager that this member is ready');
     repeatIfOld().catch(warn);
   } catch (error) {

@@ -66,6 +66,7 @@ export function httpOptions(config: Config): MemberHttpOptions {
   return {
     measuresLatency: config.extensiveMetrics,
     warningDurationMs: config.warningUnaryRequestDurationMs,
+    slowRangeMs: config.warningApplyDurationMs,
     corsOrigins: config.corsOrigins,
     hostWhitelist: config.hostWhitelist,
     features: describeFeatures(config.featureGates),

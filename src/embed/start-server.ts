@@ -194,6 +194,7 @@ async function serve(
   const uiUrls = sockets.webUi.served.filter(({ isUnix }) => !isUnix).map(servedUrl);
   const configured = { uiUrls, settings: sharedSettingsOf(config) };
   sockets.peers.servePeers(server, configured);
+  logListeners(config, { server, sockets }, log);
   await server.start();
   // 5. Start backups, findings, probes and the web UI, which work without a quorum.
   const backup = storage && startBackup(storage, config, { server, clock, logger });
@@ -237,6 +238,13 @@ async function serve(
     empty: () => emptyStore(server),
     async stop() {
       // 1. Hand over the leadership, while clients are still served.
+      const fields = {
+        name: config.name,
+        'data-dir': config.dataDir,
+        'advertise-peer-urls': config.initialAdvertisePeerUrls,
+        'advertise-client-urls': config.advertiseClientUrls,
+      };
+      log.info('closing etcd server', fields);
       await server.leadership.transferOnStop();
       // 2. Finish the clients' calls, which needs the other members.
       await sockets.clients.close();
@@ -246,10 +254,9 @@ async function serve(
       await closeAll(sockets);
       await server.stop();
       await tracing?.stop();
-      log.info(
-        'closed etcd server',
-        eventFields('stopped', { name: config.name, 'data-dir': config.dataDir }),
-      );
+      for (const { address } of sockets.peers.served)
+        log.info('stopped serving peer traffic', { address });
+      log.info('closed etcd server', eventFields('stopped', fields));
     },
     stopped,
   };
@@ -345,4 +352,20 @@ function checkKubeadmConfig(
       'which cannot start on this data: set etcd.local.imageRepository and imageTag with ' +
       '"kubectl -n kube-system edit configmap kubeadm-config"',
   );
+}
+
+function logListeners(
+  config: Config,
+  { server, sockets }: Pick<OpenedMember, 'server' | 'sockets'>,
+  logger: Logger,
+): void {
+  for (const { address } of sockets.peers.served) logger.info('serving peer traffic', { address });
+  logger.info('now serving peer/client/metrics', {
+    'local-member-id': server.memberId.toString(16),
+    'initial-advertise-peer-urls': config.initialAdvertisePeerUrls,
+    'listen-peer-urls': sockets.peers.served.map(servedUrl),
+    'advertise-client-urls': config.advertiseClientUrls,
+    'listen-client-urls': sockets.clients.served.map(servedUrl),
+    'listen-metrics-urls': sockets.metrics.served.map(servedUrl),
+  });
 }

@@ -1,7 +1,8 @@
 import { EtcdError } from '../base/errors.js';
-import { type Logger, silentLogger } from '../base/logger.js';
+import { type LogFields, type Logger, silentLogger } from '../base/logger.js';
 import { areSameUrls, nowhere } from '../base/new-addresses.js';
 import { descendsFrom, forkOf, parseTimeline, type Timeline } from '../base/timeline.js';
+import { withoutPatch } from '../base/version.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
@@ -38,6 +39,14 @@ export const TIMELINE_KEY = Buffer.from('kvorumTimeline');
 export const DEFAULT_MAX_LEARNERS = 1;
 /** The stored value for the id of a removed member, which can never be used again. */
 const REMOVED_MARK = Buffer.from('removed');
+/** etcd names a member's fields differently in each line. */
+const FIELD_PREFIXES = {
+  'added member': 'added-peer',
+  'promote member': 'promoted-member',
+  'updated member': 'updated-remote-peer',
+  'removed member': 'removed-remote-peer',
+  'recovered/added member from store': 'recovered-remote-peer',
+};
 
 /**
  * The members of the cluster and its version. This is replicated state: it changes only when log entries are
@@ -55,6 +64,7 @@ export class Cluster {
   /** The revision at which a restore began this timeline; 0 if there was none. Entries never change it. */
   restoredRevision = 0;
   readonly #logger: Logger;
+  #loggedIds: LogFields;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
   #size: LoggedSize | undefined;
@@ -66,6 +76,7 @@ export class Cluster {
   constructor(clusterId: bigint, records: MembershipRecords, settings: ClusterSettings = {}) {
     this.clusterId = clusterId;
     this.#records = records;
+    this.#loggedIds = { 'cluster-id': formatId(clusterId) };
     this.maxLearners = settings.maxLearners ?? DEFAULT_MAX_LEARNERS;
     this.#logger = (settings.logger ?? silentLogger).child('membership/cluster');
   }
@@ -384,6 +395,8 @@ export class Cluster {
   }
 
   setVersion(version: string): void {
+    if (this.#version === undefined) this.#logVersion('set initial cluster version', version);
+    this.#logVersion('enabled capabilities for version', version);
     this.#version = version;
     this.#records.putVersion(Buffer.from(version));
   }
@@ -403,9 +416,25 @@ export class Cluster {
     this.#records.putMember(recordKey(member.id), Buffer.from(encodeMember(member), 'utf8'));
   }
 
-  #log(message: string, member: Member): void {
+  /** Logs what the store has. From now on, lines name the local member. */
+  logRecovered(localId: bigint): void {
+    this.#loggedIds = { ...this.#loggedIds, 'local-member-id': formatId(localId) };
+    for (const member of this.members()) this.#log('recovered/added member from store', member);
+    if (this.#version !== undefined)
+      this.#logVersion('set cluster version from store', this.#version);
+  }
+
+  #logVersion(message: string, version: string): void {
+    this.#logger.info(message, { ...this.#loggedIds, 'cluster-version': withoutPatch(version) });
+  }
+
+  #log(message: keyof typeof FIELD_PREFIXES, member: Member): void {
+    const prefix = FIELD_PREFIXES[message];
     this.#logger.info(message, {
-      'cluster-id': formatId(this.clusterId),
+      ...this.#loggedIds,
+      [`${prefix}-id`]: formatId(member.id),
+      [prefix === 'added-peer' ? 'added-peer-peer-urls' : `${prefix}-urls`]: member.peerUrls,
+      [`${prefix}-is-learner`]: member.isLearner,
       'member-id': formatId(member.id),
       'peer-urls': member.peerUrls,
       'is-learner': member.isLearner,

@@ -42,10 +42,12 @@ export class Hashes {
   }
 
   /** Stores the hash of a compaction. `anyKept` is what {@link anyKept} said before it. */
-  remember(hash: KeyValueHash, anyKept: boolean): void {
-    this.stored = [...this.stored, withKeys(hash, anyKept)]
+  remember(hash: KeyValueHash, anyKept: boolean): KeyValueHash {
+    const complete = withKeys(hash, anyKept);
+    this.stored = [...this.stored, complete]
       .sort((a, b) => a.hashRevision - b.hashRevision)
       .slice(-MAX_STORED);
+    return complete;
   }
 
   forgetAll(): void {

@@ -171,7 +171,13 @@ export class MvccStore {
   }
 
   private startUpkeep({ checkpointRevision, readBytes }: Restored): void {
-    const fields = { currentRevision: this.space.revision, checkpointRevision };
+    const { revision, compactedRevision } = this.space;
+    if (compactedRevision > 0) {
+      this.dependencies.logger.info('restored last compact revision', {
+        'restored-compact-revision': compactedRevision,
+      });
+    }
+    const fields = { 'current-rev': revision, currentRevision: revision, checkpointRevision };
     this.dependencies.logger.info('kvstore restored', fields);
     this.compactor.restored();
     this.checkpointer?.start(checkpointRevision, readBytes);

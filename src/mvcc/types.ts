@@ -29,6 +29,9 @@ export interface RecordScanRange {
  * together when their group is closed, by the index of the applied entry or by `closeGroup`.
  */
 export interface RecordStore {
+  /** Only a store on disk has sizes. */
+  readonly knownSizeBytes?: number;
+  sizeInUseBytes?(): number;
   /** Buffers a write. Do not modify `key` and `value` afterwards. */
   put(bucket: Bucket, key: Buffer, value: Buffer): void;
   /** The same for many records of the key bucket. A store without it gets them one by one. */
@@ -427,4 +430,7 @@ export interface CompactionCounts {
   /** When the last compaction finished; 0 before the first. */
   finishedAtUnixMs: number;
   readonly durationsMs: Histogram;
+  /** How long each step has held up other work: in the index, and in the store. */
+  readonly indexPausesMs: Histogram;
+  readonly storePausesMs: Histogram;
 }

@@ -1,4 +1,5 @@
 import { errorText } from '../base/errors.js';
+import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
 import { PeerRequestError } from './errors.js';
@@ -79,6 +80,7 @@ export class Prober {
       if (difference > MAX_CLOCK_DIFFERENCE_MS) {
         limitedLog.warnAbout(fields['remote-peer-id'], 'prober found high clock drift', {
           ...fields,
+          'clock-drift': formatDuration(difference),
           'clock-drift-ms': Math.round(difference),
         });
       }

@@ -167,7 +167,13 @@ export class RequestHandler {
       return;
     }
     // The sender stops permanently on this response, so only send it to members that were really removed.
+    const sender = {
+      'remote-peer-id-from': formatNodeId(from),
+      'remote-peer-id-stream-handler': formatNodeId(settings.memberId),
+      'cluster-id': formatNodeId(settings.clusterId),
+    };
     if (handlers.isRemoved(from)) {
+      this.#warn(request, 'rejected stream from remote peer because it was removed', sender);
       deny(410, 'removed member');
       return;
     }
@@ -175,6 +181,7 @@ export class RequestHandler {
     if (peer === undefined) {
       const urls = headerText(request.headers, 'x-peerurls');
       if (urls !== '') this.#directory.addRemote(from, urls.split(','));
+      this.#warn(request, 'failed to find remote peer in cluster', sender);
       deny(404, 'error sender not found');
       return;
     }

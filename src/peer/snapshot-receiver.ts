@@ -1,6 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorText } from '../base/errors.js';
+import { formatBytes } from '../base/go/bytes.js';
+import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type Message, MessageType } from '../raft/index.js';
 import { sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
@@ -71,6 +73,7 @@ export class SnapshotReceiver {
       this.#refuse(response, 500, `failed to process raft message (${fault})`, fields);
       return;
     }
+    const startMs = this.#context.clock.nowMs();
     logger.info('receiving database snapshot', fields);
     try {
       await handlers.saveSnapshot(message, body.database());
@@ -83,6 +86,8 @@ export class SnapshotReceiver {
     logger.info('received and saved database snapshot', {
       ...fields,
       'incoming-snapshot-size-bytes': body.databaseBytes,
+      'incoming-snapshot-size': formatBytes(body.databaseBytes),
+      'download-took': formatDuration(this.#context.clock.nowMs() - startMs),
     });
     inbox.add(message);
     response.writeHead(204);

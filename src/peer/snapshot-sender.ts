@@ -1,5 +1,7 @@
 import type { ClientRequest } from 'node:http';
 import { errorText } from '../base/errors.js';
+import { formatBytes } from '../base/go/bytes.js';
+import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
 import { PeerRequestError } from './errors.js';
@@ -48,7 +50,14 @@ export class SnapshotSender {
       'snapshot-index': snapshot.message.snapshot?.metadata.index,
       'remote-peer-id': formatNodeId(this.#peerId),
       bytes: snapshot.sizeBytes,
+      size: snapshot.sizeBytes && formatBytes(snapshot.sizeBytes),
     };
+    const merged = {
+      ...fields,
+      from: formatNodeId(snapshot.message.from),
+      to: formatNodeId(this.#peerId),
+    };
+    logger.info('sending merged snapshot', merged);
     logger.info('sending database snapshot', fields);
     const startMs = clock.nowMs();
     const url = this.#picker.pick();
@@ -67,6 +76,10 @@ export class SnapshotSender {
     this.#status.activate();
     reports.snapshot(this.#peerId, true);
     logger.info('sent database snapshot', { ...fields, 'took-ms': clock.nowMs() - startMs });
+    logger.info('sent merged snapshot', {
+      ...merged,
+      took: formatDuration(clock.nowMs() - startMs),
+    });
   }
 
   #failed(failure: Error, url: PeerUrl): void {

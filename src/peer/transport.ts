@@ -137,7 +137,11 @@ export class PeerTransport {
       return;
     }
     peer.update(parsePeerUrls(urls));
-    this.#context.logger.info('updated remote peer', this.#fields(id, urls));
+    this.#context.logger.info('updated remote peer', {
+      ...this.#fields(id, urls),
+      'updated-remote-peer-id': formatNodeId(id),
+      'updated-remote-peer-urls': urls,
+    });
   }
 
   /** Leaves a member's appends in the socket for a few seconds at most, or reads on. Its other messages still arrive. */
@@ -153,7 +157,10 @@ export class PeerTransport {
     if (peer === undefined) return;
     peer.stop();
     this.#peers.delete(id);
-    this.#context.logger.info('removed remote peer', this.#fields(id));
+    this.#context.logger.info('removed remote peer', {
+      ...this.#fields(id),
+      'removed-remote-peer-id': formatNodeId(id),
+    });
   }
 
   /**

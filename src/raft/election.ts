@@ -1,4 +1,5 @@
 import type { RaftCore } from './core.js';
+import { logAsEtcd, messageName } from './etcd-lines.js';
 import { voteResponseType } from './messages.js';
 import { jointIds } from './quorum/joint.js';
 import { VoteResult } from './quorum/majority.js';
@@ -52,6 +53,7 @@ export function startElection(core: RaftCore, campaign: Campaign): void {
     core.logger.warn('no election: a configuration change is not applied yet', { id });
   } else {
     core.logger.info('starting an election', { id, term: core.term, campaign });
+    logAsEtcd(core, `is starting a new election at term ${core.term}`);
     runCampaign(core, campaign);
   }
 }
@@ -75,6 +77,8 @@ export function runCampaign(core: RaftCore, campaign: Campaign): void {
       // Like any other vote, the member's own vote counts once it is stable.
       core.send({ type: voteResponseType(type), to, term });
     } else {
+      const request = `${messageName(type)} request to ${formatNodeId(to)} at term ${core.term}`;
+      logAsEtcd(core, `[logterm: ${last.term}, index: ${last.index}] sent ${request}`);
       core.send({ type, to, term, index: last.index, logTerm: last.term, context });
     }
   }
@@ -90,14 +94,7 @@ export function handleVoteRequest(core: RaftCore, request: Message): void {
   // A learner votes too: an entry that it has not received yet may have made it a voter.
   const last = { term: request.logTerm, index: request.index };
   const granted = canVote && core.log.isUpToDate(last) && !precedesPartner(core, last);
-  core.logger.info(granted ? 'cast vote' : 'rejected vote', {
-    id: formatNodeId(core.id),
-    candidate: formatNodeId(request.from),
-    isPreVote,
-    term: request.term,
-    ownTerm: core.term,
-    ownVote: formatNodeId(core.vote),
-  });
+  logVote(core, request, granted);
   const type = voteResponseType(request.type);
   if (!granted) {
     core.send({ type, to: request.from, term: core.term, reject: true });
@@ -135,6 +132,10 @@ export function handleVoteResponse(core: RaftCore, response: Message): void {
     rejected,
     isPreElection,
   });
+  const name = messageName(response.type);
+  const answer = response.reject ? `${name} rejection` : name;
+  logAsEtcd(core, `received ${answer} from ${formatNodeId(response.from)} at term ${core.term}`);
+  logAsEtcd(core, `has received ${granted} ${name} votes and ${rejected} vote rejections`);
   if (result === VoteResult.lost) {
     // If a pre-vote response had a higher term, this code is not reached, because the message has made this
     // member a follower.
@@ -149,4 +150,22 @@ export function handleVoteResponse(core: RaftCore, response: Message): void {
     // Otherwise wait until its own vote is stable too: after a crash, it could win the same term again, and write other
     // entries with the same terms and indexes.
   }
+}
+
+function logVote(core: RaftCore, request: Message, isGranted: boolean): void {
+  const [candidate, ownVote] = [request.from, core.vote].map(formatNodeId);
+  core.logger.info(isGranted ? 'cast vote' : 'rejected vote', {
+    id: formatNodeId(core.id),
+    candidate,
+    isPreVote: request.type === MessageType.preVote,
+    term: request.term,
+    ownTerm: core.term,
+    ownVote,
+  });
+  const { term, index } = core.log.lastEntryId();
+  const name = messageName(request.type);
+  const own = `[logterm: ${term}, index: ${index}, vote: ${ownVote}]`;
+  const verdict = isGranted ? `cast ${name} for` : `rejected ${name} from`;
+  const other = `[logterm: ${request.logTerm}, index: ${request.index}]`;
+  logAsEtcd(core, `${own} ${verdict} ${candidate} ${other} at term ${core.term}`);
 }

@@ -2,6 +2,7 @@ import { durableStamp, handleAnnouncement } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { Campaign, handleVoteResponse, startElection } from './election.js';
 import { ProposalDroppedError, RaftInvariantError } from './errors.js';
+import { logAsEtcd } from './etcd-lines.js';
 import { restoreConfState } from './membership.js';
 import { ReadOnlyOption } from './options.js';
 import { confStateIncludes } from './tracker/configuration.js';
@@ -62,6 +63,10 @@ export function stepFollower(core: RaftCore, message: Message): void {
       forgetLeader(core);
       break;
     case MessageType.timeoutNow:
+      logAsEtcd(
+        core,
+        `[term ${core.term}] received MsgTimeoutNow from ${formatNodeId(message.from)} and starts an election to get leadership.`,
+      );
       startElection(core, Campaign.transfer);
       break;
     case MessageType.readIndexResponse:
@@ -211,7 +216,8 @@ function handleSnapshot(core: RaftCore, message: Message): void {
   const snapshot = message.snapshot ?? EMPTY_SNAPSHOT;
   const { index, term } = snapshot.metadata;
   const restored = restore(core, snapshot);
-  core.logger.info(restored ? 'restored snapshot' : 'ignored snapshot', { index, term });
+  const outcome = `${restored ? 'restored' : 'ignored'} snapshot [index: ${index}, term: ${term}]`;
+  logAsEtcd(core, `[commit: ${core.log.committed}] ${outcome}`, { index, term });
   core.send({
     type: MessageType.appendResponse,
     to: message.from,

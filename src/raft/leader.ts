@@ -1,6 +1,7 @@
 import { announceToProposers, noteProposer } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ProposalDroppedError } from './errors.js';
+import { logAsEtcd } from './etcd-lines.js';
 import { confChangeRefusal } from './membership.js';
 import {
   handleReadIndex,
@@ -74,6 +75,9 @@ export function stepLeader(core: RaftCore, message: Message): void {
 function checkQuorum(core: RaftCore): void {
   if (!core.tracker.quorumActive() && !countsOnWitness(core)) {
     core.logger.warn('stepped down: quorum is not active', { id: formatNodeId(core.id) });
+    core.logger.warn(
+      `${formatNodeId(core.id)} stepped down to follower since quorum is not active`,
+    );
     becomeFollower(core, core.term, NO_NODE);
   }
   for (const progress of core.tracker.ordered) {
@@ -235,12 +239,17 @@ function transferLeader(core: RaftCore, target: Progress): void {
     core.logger.debug('no transfer to itself', { to });
     return;
   }
-  core.logger.info('starts to transfer leadership', { to, term: core.term });
+  logAsEtcd(core, `[term ${core.term}] starts to transfer leadership to ${to}`, {
+    to,
+    term: core.term,
+  });
   // The target has one election timeout; after that, this leader continues.
   core.electionElapsed = 0;
   core.leadTransferee = target.id;
-  if (target.match === core.log.lastIndex()) sendTimeoutNow(core, target);
-  else sendAppend(core, target);
+  if (target.match === core.log.lastIndex()) {
+    sendTimeoutNow(core, target);
+    logAsEtcd(core, `sends MsgTimeoutNow to ${to} immediately as ${to} already has up-to-date log`);
+  } else sendAppend(core, target);
 }
 
 function sendTimeoutNow(core: RaftCore, target: Progress): void {

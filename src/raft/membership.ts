@@ -4,6 +4,7 @@ import { restoreMembership } from './confchange/restore.js';
 import { type ConfChangeV2, leavesJoint, toConfChangeV2 } from './confchange/types.js';
 import type { RaftCore } from './core.js';
 import { ConfChangeDecodeError, ConfChangeError, RaftInvariantError } from './errors.js';
+import { logAsEtcd } from './etcd-lines.js';
 import { isLocalTarget } from './messages.js';
 import { formatJointVoters, jointIds } from './quorum/joint.js';
 import { releaseConfirmedReads, releaseReadsAfterCommit } from './reads.js';
@@ -47,7 +48,7 @@ function switchTo(core: RaftCore, { configuration, progress }: Membership): Conf
     formatJointVoters(configuration.voters) === formatJointVoters(core.tracker.voters);
   if (!keepsVoters) core.witness = undefined;
   core.tracker.switchTo(configuration, progress);
-  core.logger.info('switched to configuration', {
+  logAsEtcd(core, `switched to configuration ${formatConfiguration(configuration)}`, {
     id: formatNodeId(core.id),
     configuration: formatConfiguration(configuration),
   });

@@ -3,6 +3,7 @@ import type { RaftCore } from './core.js';
 import { Campaign, handleVoteRequest, isTransferVote, startElection } from './election.js';
 import { entriesSizeBytes, payloadsSizeBytes } from './entry-size.js';
 import { ProposalDroppedError } from './errors.js';
+import { logAsEtcd, messageName } from './etcd-lines.js';
 import { stepCandidate, stepFollower } from './follower.js';
 import { stepLeader } from './leader.js';
 import { createMessage } from './messages.js';
@@ -81,6 +82,11 @@ function takeHigherTerm(core: RaftCore, message: Message): boolean {
     term: message.term,
     ownTerm: core.term,
   });
+  const sender = `${formatNodeId(message.from)} [term: ${message.term}]`;
+  logAsEtcd(
+    core,
+    `[term: ${core.term}] received a ${messageName(type)} message with higher term from ${sender}`,
+  );
   const fromLeader =
     type === MessageType.append || type === MessageType.heartbeat || type === MessageType.snapshot;
   becomeFollower(core, message.term, fromLeader ? message.from : NO_NODE);

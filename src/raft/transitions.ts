@@ -1,6 +1,7 @@
 import type { RaftCore } from './core.js';
 import { payloadsSizeBytes } from './entry-size.js';
 import { RaftInvariantError } from './errors.js';
+import { logAsEtcd } from './etcd-lines.js';
 import { ReadOnlyQueue } from './read-only.js';
 import {
   EMPTY_BYTES,
@@ -48,7 +49,7 @@ export function becomeFollower(core: RaftCore, term: number, leader: NodeId): vo
   reset(core, term);
   core.leader = leader;
   core.state = RaftState.follower;
-  core.logger.info('became follower', { id: formatNodeId(core.id), term });
+  logAsEtcd(core, `became follower at term ${core.term}`, { id: formatNodeId(core.id), term });
 }
 
 /** Checks whether an election could be won, without changing the term or the vote. */
@@ -57,7 +58,10 @@ export function becomePreCandidate(core: RaftCore): void {
   core.tracker.resetVotes();
   core.leader = NO_NODE;
   core.state = RaftState.preCandidate;
-  core.logger.info('became pre-candidate', { id: formatNodeId(core.id), term: core.term });
+  logAsEtcd(core, `became pre-candidate at term ${core.term}`, {
+    id: formatNodeId(core.id),
+    term: core.term,
+  });
 }
 
 /** Starts the next term with a vote for itself. */
@@ -66,7 +70,10 @@ export function becomeCandidate(core: RaftCore): void {
   reset(core, core.term + 1);
   core.vote = core.id;
   core.state = RaftState.candidate;
-  core.logger.info('became candidate', { id: formatNodeId(core.id), term: core.term });
+  logAsEtcd(core, `became candidate at term ${core.term}`, {
+    id: formatNodeId(core.id),
+    term: core.term,
+  });
 }
 
 /**
@@ -86,7 +93,10 @@ export function becomeLeader(core: RaftCore): void {
   // The log may contain an unapplied configuration change, so allow no new one until all of it is applied.
   core.pendingConfIndex = core.log.lastIndex();
   appendEntries(core, [{ type: EntryType.normal, term: 0, index: 0, data: EMPTY_BYTES }]);
-  core.logger.info('became leader', { id: formatNodeId(core.id), term: core.term });
+  logAsEtcd(core, `became leader at term ${core.term}`, {
+    id: formatNodeId(core.id),
+    term: core.term,
+  });
 }
 
 /**

@@ -65,6 +65,7 @@ export class MemberSnapshots {
     );
     this.#truncator = new LogTruncator(
       {
+        memberId: log.memberId,
         snapshotCount: options.snapshotCount,
         catchupEntries: options.snapshotCatchupEntries,
         maxWals: options.maxWals,

@@ -30,6 +30,9 @@ export class MemberMetrics {
   readonly requests = new OutcomeHistograms<RequestKind>(DISK_BOUNDS);
   /** Time for applying an entry, in seconds. */
   readonly applies = new OutcomeHistograms<RequestKind>(APPLY_BOUNDS);
+  /** Time for reading a range, without the wait for the leader, in seconds. */
+  readonly ranges = new Histogram(APPLY_BOUNDS);
+  readonly failedRanges = new Histogram(APPLY_BOUNDS);
   /** How long the current write to the WAL has been blocked; 0 if the disk works. */
   logHungMs = 0;
   /** The same for the store. */

@@ -97,6 +97,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly #heartbeatMonitor: HeartbeatMonitor;
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
+  #loggedLeader = NO_NODE;
   #ledTerm = 0;
 
   constructor(
@@ -319,12 +320,24 @@ export class Replica implements DriverOwner, ApplyObserver {
   roleChanged({ leader }: SoftState): void {
     const { log, state, metrics } = this.#data;
     if (leader !== log.memberId) state.lessor.demote();
+    this.#logLeader(leader);
     this.timeouts.leaderIs(leader);
     metrics.leaderIs(leader);
     if (leader === NO_NODE) return;
     this.reads.leaderChanged();
     // Pass waiting requests to the new leader, but later, because Raft is still processing its current step.
     this.#dependencies.clock.setImmediate(() => this.proposals.flush());
+  }
+
+  #logLeader(leader: bigint): void {
+    const former = this.#loggedLeader;
+    if (leader === former) return;
+    this.#loggedLeader = leader;
+    let change = `changed leader from ${formatId(former)} to ${formatId(leader)}`;
+    if (former === NO_NODE) change = `elected leader ${formatId(leader)}`;
+    if (leader === NO_NODE) change = `lost leader ${formatId(former)}`;
+    const id = formatId(this.#data.log.memberId);
+    this.#logger.info(`raft.node: ${id} ${change} at term ${this.driver.term}`, { logger: 'raft' });
   }
 
   async install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {

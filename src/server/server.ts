@@ -56,6 +56,7 @@ import { SpaceAlarm } from './services/space-alarm.js';
 import { TenantQuotas } from './services/tenant-quotas/index.js';
 import { Witness, WitnessSwitch } from './services/witness/index.js';
 import { StateDonor } from './snapshots/state-donor.js';
+import { logStart } from './start-lines.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeState } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
@@ -145,7 +146,7 @@ export class KvorumServer {
 
   protected readonly data: MemberData;
   protected readonly dependencies: ServerDependencies;
-  protected readonly logger: Logger;
+  readonly logger: Logger;
   /** If set, the member stores this text when it stops, and refuses to start again (`base/layout.ts`). */
   protected exclusion: string | undefined;
   /** `tookOver`: this member leads, and has applied all earlier entries. `stopping`: its log has its last entry. */
@@ -197,6 +198,7 @@ export class KvorumServer {
     const tools = { scope, clock: scope, random, logger, metrics, disk, etcdRollback, wal };
     const raft = { driver, peers, ids, proposals, reads, timeouts, queries, requests };
     const core = { ...state, ...tools, ...raft };
+    logStart(memberId, options, { ...state, logger: this.logger });
     this.donor = new StateDonor(memberId, { ...core, logger: logger.child('server/repair') });
 
     const { tickMs, strictReconfigCheck, downgradeCheckTimeMs } = options;
@@ -232,7 +234,7 @@ export class KvorumServer {
     const isJustRestored = (): boolean =>
       state.cluster.restoredRevision > 0 && state.backend.consistentTerm === 1;
     this.publisher = new Publisher(
-      { memberId, clusterId, name, clientUrls },
+      { memberId, clusterId, name, clientUrls, timeoutMs },
       { ...core, isJustRestored },
     );
     this.#mover = new Mover(localId, { ...core, membership });

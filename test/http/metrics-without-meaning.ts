@@ -13,10 +13,6 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
       'etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds',
       'etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds',
     ],
-  'a compaction holds up nobody: it works in slices between other work': [
-    'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
-    'etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds',
-  ],
   'databases received are converted, not kept: only what becomes of them is made durable': [
     'etcd_snap_db_fsync_duration_seconds',
   ],
@@ -24,6 +20,8 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
     'etcd_debugging_store_expires_total',
     'etcd_debugging_store_watch_requests_total',
     'etcd_debugging_store_watchers',
+    'etcd_debugging_store_reads_total',
+    'etcd_debugging_store_writes_total',
   ],
   'the gRPC proxy is another program': [
     'etcd_grpc_proxy_cache_hits_total',
@@ -32,7 +30,6 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
     'etcd_grpc_proxy_events_coalescing_total',
     'etcd_grpc_proxy_watchers_coalescing_total',
   ],
-  'a range takes less time than reading the clock twice': ['etcd_server_range_duration_seconds'],
   "the inside of Go's runtime": [
     'go_gc_duration_seconds',
     'go_gc_gogc_percent',

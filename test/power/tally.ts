@@ -7,7 +7,7 @@ const HIDING_REPAIR = /"plan":"(repair|set-aside)|repaired the store/;
 /** Repairs of what was never synced, and so never acknowledged: "After a crash" in docs/internals-store.md. */
 const TAIL_REPAIR =
   /"msg":"((?:repairing|backend: |failed to read a snap|reading all records)[^"]*)"/g;
-const TRUNCATION = /"msg":"saved snapshot"/g;
+const TRUNCATION = /"msg":"saved snapshot to disk"/g;
 const PURGED_SEGMENT = /"msg":"purged".*\.wal"/g;
 
 /** What has happened to the clusters of one size on one file system. */

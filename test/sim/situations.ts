@@ -111,7 +111,7 @@ export class Situations {
       const revision = machine.server?.store.compactedRevision ?? 0;
       const isCompacting = revision > 0 && revision !== this.#compacted.get(machine);
       if (isCompacting) this.#count(WHILE_COMPACTING, 1);
-    } else if (message === 'became leader' && fields?.id !== undefined) {
+    } else if (message.includes('became leader at term')) {
       if (machine.name === 'guest') this.#count(GUEST_LEADS, 1);
       const others = machines().filter((other) => other !== machine);
       if (others.some(({ server }) => (server?.raft.proposals.waitingCount ?? 0) > 0)) {

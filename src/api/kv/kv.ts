@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
+import type { Histogram } from '../../base/metrics.js';
 import { RecordStream } from '../../mvcc/index.js';
 import {
   CompactionRequest,
@@ -45,7 +46,7 @@ export function kvMethods(
   clock: Clock,
 ): RpcMethod[] {
   const { range, put, deleteRange, txn, compact } = KV.methods;
-  const handlers = new KvHandlers(server, headers);
+  const handlers = new KvHandlers(server, headers, clock);
   return [
     directUnary(range.path, 'byKey', (bytes, responder, context) =>
       handlers.range(bytes, responder, context),
@@ -70,8 +71,10 @@ export function kvMethods(
 class KvHandlers {
   readonly #server: KvorumServer;
   readonly #headers: ResponseHeaders;
+  readonly #clock: Clock;
 
-  constructor(server: KvorumServer, headers: ResponseHeaders) {
+  constructor(server: KvorumServer, headers: ResponseHeaders, clock: Clock) {
+    this.#clock = clock;
     this.#server = server;
     this.#headers = headers;
   }
@@ -93,12 +96,34 @@ class KvHandlers {
     const server = this.#server;
     try {
       checkRangeRead(server, request, context);
-      const read = streamRange(server.store, request);
+      const read = this.#timedRange(request);
       const reader = read instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
       answerRead(reader, this.#headers, read, rangeResponse);
     } catch (error) {
       refuse(responder, error);
     }
+  }
+
+  #timedRange(request: RangeRequest): StreamedRange | Promise<StreamedRange> {
+    const { store, metrics } = this.#server;
+    const startMs = this.#clock.nowMs();
+    try {
+      const read = streamRange(store, request);
+      if (read instanceof Promise) {
+        read.then(
+          () => this.#observe(metrics.ranges, startMs),
+          () => this.#observe(metrics.failedRanges, startMs),
+        );
+      } else this.#observe(metrics.ranges, startMs);
+      return read;
+    } catch (error) {
+      this.#observe(metrics.failedRanges, startMs);
+      throw error;
+    }
+  }
+
+  #observe(histogram: Histogram, startMs: number): void {
+    histogram.observe((this.#clock.nowMs() - startMs) / 1000);
   }
 
   put(bytes: Buffer, responder: Responder, context: CallContext): void {

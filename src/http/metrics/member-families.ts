@@ -198,6 +198,14 @@ function latencies(server: KvorumServer): Family[] {
       },
     ),
     histograms(
+      'etcd_server_range_duration_seconds',
+      'Time for reading a range from the store.',
+      () => [
+        { labels: { success: 'true' }, histogram: metrics.ranges },
+        { labels: { success: 'false' }, histogram: metrics.failedRanges },
+      ],
+    ),
+    histograms(
       'etcd_server_request_duration_seconds',
       'Time from the proposal of a request to its result, by type.',
       () => {

@@ -10,7 +10,7 @@ const ROUND_TRIP_INTERVAL_MS = 30_000;
 
 /** Round-trip times to the other members, recorded every 30 seconds. */
 export class PeerRoundTrips {
-  readonly byMember = new Map<bigint, Histogram>();
+  readonly #byMember = new Map<bigint, Histogram>();
   readonly #server: Pick<KvorumServer, 'peerStatistics'>;
 
   constructor(server: Pick<KvorumServer, 'peerStatistics'>, clock: Clock) {
@@ -18,14 +18,20 @@ export class PeerRoundTrips {
     clock.setInterval(() => this.#note(), ROUND_TRIP_INTERVAL_MS);
   }
 
+  /** etcd has its first samples a few seconds after the start. */
+  byMember(): ReadonlyMap<bigint, Histogram> {
+    if (this.#byMember.size === 0) this.#note();
+    return this.#byMember;
+  }
+
   #note(): void {
     const peers = this.#server.peerStatistics;
-    for (const id of this.byMember.keys()) if (!peers.has(id)) this.byMember.delete(id);
+    for (const id of this.#byMember.keys()) if (!peers.has(id)) this.#byMember.delete(id);
     for (const [id, { roundTripMs }] of peers) {
       if (roundTripMs === undefined) continue;
-      const histogram = this.byMember.get(id) ?? new Histogram(ROUND_TRIP_BOUNDS);
+      const histogram = this.#byMember.get(id) ?? new Histogram(ROUND_TRIP_BOUNDS);
       histogram.observe(roundTripMs / 1000);
-      this.byMember.set(id, histogram);
+      this.#byMember.set(id, histogram);
     }
   }
 }
@@ -95,7 +101,7 @@ export function peerFamilies(server: KvorumServer, roundTrips: PeerRoundTrips): 
       'etcd_network_peer_round_trip_time_seconds',
       'Round-trip time of probes to other members.',
       () =>
-        [...roundTrips.byMember].map(([id, histogram]) => ({
+        [...roundTrips.byMember()].map(([id, histogram]) => ({
           labels: { To: formatId(id) },
           histogram,
         })),

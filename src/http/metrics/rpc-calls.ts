@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { CoarseTime } from '../../base/coarse-time.js';
 import { GrpcCode, type RpcError } from '../../base/errors.js';
+import { formatDuration } from '../../base/go/duration.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import { Histogram } from '../../base/metrics.js';
@@ -54,6 +55,8 @@ export interface RpcCallOptions {
   readonly measuresLatency: boolean;
   /** Slower unary calls are logged. */
   readonly warningDurationMs: number;
+  /** A slower Range is logged as a slow entry is, as in etcd. */
+  readonly slowRangeMs?: number | undefined;
 }
 
 export interface RpcCallDependencies {
@@ -79,6 +82,7 @@ export class RpcCalls {
   readonly #dependencies: RpcCallDependencies;
   /** Limits the warnings: on an overloaded member every request is slow. */
   readonly #slowLog: LimitedLog;
+  readonly #slowRangeLog: LimitedLog;
   /** Reading the clock twice costs more than all other counting, so a coarse time is used where possible. */
   readonly #isExact: boolean;
   readonly #coarseTime: CoarseTime;
@@ -88,6 +92,7 @@ export class RpcCalls {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#slowLog = new LimitedLog(dependencies);
+    this.#slowRangeLog = new LimitedLog(dependencies);
     this.#isExact = options.measuresLatency || options.warningDurationMs < EXACT_BELOW_MS;
     this.#coarseTime = new CoarseTime(clock, PRECISION_MS);
   }
@@ -153,7 +158,7 @@ export class RpcCalls {
 
   /** Counts the response of a unary call. */
   answered(call: CountedUnary, error: RpcError | null, responseBytes: number): void {
-    const { calls, requestBytes } = call;
+    const { calls } = call;
     const tookMs = this.#nowMs() - call.startMs;
     let code = error === null ? GrpcCode.ok : error.code;
     if (call.responder.isOver === true) {
@@ -165,7 +170,18 @@ export class RpcCalls {
     }
     this.#ended(calls, code, tookMs);
     if (tookMs > this.#options.warningDurationMs) {
-      this.#warn(`/${calls.service}/${calls.method}`, tookMs, requestBytes, responseBytes);
+      this.#warn(call, tookMs, responseBytes);
+    }
+    const { slowRangeMs = Infinity } = this.#options;
+    if (tookMs > slowRangeMs && calls.method === 'Range') {
+      this.#slowRangeLog.warn('apply request took too long', {
+        took: formatDuration(tookMs),
+        'expected-duration': formatDuration(slowRangeMs),
+        prefix: 'read-only range ',
+        request: 'Range',
+        response: `size:${responseBytes}`,
+        error: error?.message,
+      });
     }
   }
 
@@ -235,12 +251,17 @@ export class RpcCalls {
   }
 
   /** Logs only sizes; requests and responses may contain confidential data. */
-  #warn(path: string, tookMs: number, requestBytes: number, responseBytes: number): void {
+  #warn(
+    { calls, context, requestBytes }: CountedUnary,
+    tookMs: number,
+    responseBytes: number,
+  ): void {
     const { clock } = this.#dependencies;
     this.#slowLog.warn('request stats', {
       'start time': new Date(clock.unixMs() - tookMs).toISOString(),
       'time spent': `${tookMs.toFixed(3)}ms`,
-      'response type': path,
+      remote: context.client?.address ?? 'No remote client info.',
+      'response type': `/${calls.service}/${calls.method}`,
       'request size': requestBytes,
       'response size': responseBytes,
     });

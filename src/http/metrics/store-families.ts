@@ -222,6 +222,16 @@ function compactions({ store }: KvorumServer): Family[] {
       'Duration of compactions.',
       () => counts().durationsMs,
     ),
+    histogram(
+      'etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds',
+      'Duration of the steps of compactions in the key index.',
+      () => counts().indexPausesMs,
+    ),
+    histogram(
+      'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
+      'Time for deleting a batch of records in a compaction.',
+      () => counts().storePausesMs,
+    ),
   ];
 }
 

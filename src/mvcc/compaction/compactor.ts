@@ -1,4 +1,6 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { storeSizeFields } from '../../base/go/bytes.js';
+import { formatDuration } from '../../base/go/duration.js';
 import type { Logger } from '../../base/logger.js';
 import { exponentialBounds, Histogram } from '../../base/metrics.js';
 import { backOffMs } from '../../base/scope.js';
@@ -86,6 +88,8 @@ export class Compactor {
     removedRecords: 0,
     finishedAtUnixMs: 0,
     durationsMs: new Histogram(exponentialBounds(100, 2, 14)),
+    indexPausesMs: new Histogram(exponentialBounds(0.5, 2, 14)),
+    storePausesMs: new Histogram(exponentialBounds(1, 2, 13)),
   };
   private scheduled: number | undefined;
   private finished: number | undefined;
@@ -207,9 +211,11 @@ export class Compactor {
   }
 
   private async run(given: Job): Promise<CompactionOutcome> {
-    const { logger, marks, clock, observer, hashDemand } = this.dependencies;
+    const { logger, marks, clock, observer, hashDemand, store } = this.dependencies;
     const job = { ...given, hashed: given.hashed && (await hashDemand.areHashesWanted()) };
     const startMs = clock.nowMs();
+    const removedBefore = this.counts.removedRecords;
+    logger.info('compact tree index', { revision: job.revision });
     try {
       const needsSweep = job.hashed || this.hasLeftovers;
       this.hasLeftovers = true;
@@ -217,10 +223,17 @@ export class Compactor {
       await this.write(() => marks.markFinished(job.revision));
       this.finished = job.revision;
       this.hasLeftovers = false;
-      remember?.();
+      const hash = remember?.();
       this.counts.durationsMs.observe(clock.nowMs() - startMs);
       this.counts.finishedAtUnixMs = clock.unixMs();
-      logger.info('finished scheduled compaction', { revision: job.revision });
+      logger.info('finished scheduled compaction', {
+        revision: job.revision,
+        'compact-revision': job.revision,
+        took: formatDuration(clock.nowMs() - startMs),
+        'number-of-keys-compacted': this.counts.removedRecords - removedBefore,
+        hash,
+        ...storeSizeFields(store.knownSizeBytes ?? 0, store.sizeInUseBytes?.() ?? 0),
+      });
       observer.finished();
       return 'finished';
     } catch (failure) {
@@ -239,7 +252,9 @@ export class Compactor {
   /** Runs a generator, one step in each turn. */
   private async inTurns<T>(steps: Generator<void, T>): Promise<T> {
     for (;;) {
+      const startMs = this.dependencies.clock.nowMs();
       const step = steps.next();
+      this.counts.indexPausesMs.observe(this.dependencies.clock.nowMs() - startMs);
       if (step.done === true) return step.value;
       await nextTurn(this.dependencies.clock);
       this.checkStopped();
@@ -276,7 +291,7 @@ export class Compactor {
   }
 
   /** Returns what stores the hash, if the job has one. */
-  private async sweep(job: Job): Promise<(() => void) | undefined> {
+  private async sweep(job: Job): Promise<(() => number) | undefined> {
     const { store, space, hashes } = this.dependencies;
     this.checkStopped();
     const anyKept = job.hashed && (await hashes.anyKept(job.revision));
@@ -286,7 +301,16 @@ export class Compactor {
     const owner = this.ownerOf(job, records);
     this.checkStopped();
     const hash = await sweepRecords(job, new KeptRevisions(kept), this.options, store, owner);
-    return job.hashed ? () => hashes.remember(hash, anyKept) : undefined;
+    if (!job.hashed) return undefined;
+    return () => {
+      const stored = hashes.remember(hash, anyKept).hash;
+      this.dependencies.logger.info('storing new hash', {
+        hash: stored,
+        revision: job.revision,
+        'compact-revision': job.previous,
+      });
+      return stored;
+    };
   }
 
   private ownerOf({ intervalMs }: Job, records: number): SweepOwner {
@@ -306,7 +330,9 @@ export class Compactor {
   private async sliceEnded(pauseMs: number): Promise<void> {
     const { store, clock } = this.dependencies;
     await this.write(() => {
+      const startMs = clock.nowMs();
       for (const { key, recordBytes } of this.removals) store.delete(Bucket.key, key, recordBytes);
+      this.counts.storePausesMs.observe(clock.nowMs() - startMs);
     });
     this.counts.removedRecords += this.removals.length;
     this.removals = [];

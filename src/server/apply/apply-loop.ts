@@ -1,6 +1,7 @@
 import { RequestAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import { asError, EtcdError, errorText, RpcError } from '../../base/errors.js';
+import { formatDuration } from '../../base/go/duration.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import { CompactedError, FutureRevisionError } from '../../mvcc/index.js';
@@ -307,7 +308,8 @@ export class ApplyLoop implements EntryApplier {
     metrics.slowApplies++;
     this.#logger.warn('apply request took too long', {
       took: `${tookMs.toFixed(3)}ms`,
-      'expected-duration': `${this.#options.warningApplyDurationMs}ms`,
+      'expected-duration': formatDuration(this.#options.warningApplyDurationMs),
+      prefix: '',
       request: requestName(kind),
     });
   }

@@ -6,6 +6,7 @@ import {
   type Member,
   type MembershipChange,
 } from '../../membership/index.js';
+import { ConfChangeType as WireType } from '../../proto/generated/raftpb.js';
 import {
   type ConfChange,
   ConfChangeType,
@@ -111,6 +112,13 @@ export class ConfChangeApplier {
     }
     this.#applyToRaft(confChange);
     this.#carryOut(change);
+    this.#dependencies.logger.info('applied a configuration change through raft', {
+      'local-member-id': formatId(this.#options.localId),
+      'raft-conf-change': Object.entries(WireType).find(
+        ([, type]) => type === confChange.type,
+      )?.[0],
+      'raft-conf-change-node-id': formatId(confChange.nodeId),
+    });
     return this.#outcome(confChange.id, null, change);
   }
 

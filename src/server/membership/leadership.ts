@@ -113,7 +113,8 @@ export class Leadership {
       'local-member-id': formatId(localId),
       'transferee-member-id': formatId(transferee),
     };
-    logger.info('leadership transfer starting', fields);
+    const former = formatId(driver.leader);
+    logger.info('leadership transfer starting', { ...fields, 'current-leader-member-id': former });
     const startMs = clock.nowMs();
     driver.transferLeader(transferee);
     while (driver.leader !== transferee) {
@@ -121,7 +122,12 @@ export class Leadership {
       await sleep(clock, tickMs);
     }
     const took = `${(clock.nowMs() - startMs).toFixed(3)}ms`;
-    logger.info('leadership transfer finished', { ...fields, took });
+    logger.info('leadership transfer finished', {
+      ...fields,
+      'old-leader-member-id': former,
+      'new-leader-member-id': formatId(transferee),
+      took,
+    });
   }
 
   #longestConnected(leader: bigint): bigint | undefined {

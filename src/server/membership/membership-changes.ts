@@ -1,4 +1,4 @@
-import { EtcdError, isEtcdError } from '../../base/errors.js';
+import { EtcdError, errorText, isEtcdError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
 import {
@@ -105,9 +105,27 @@ export class MembershipChanges {
     const member: Member = { id, peerUrls, isLearner, name, clientUrls: [] };
     const maxLearners = learnerLimit(cluster);
     const members = await this.#change({ kind: 'add', member, maxLearners }, () => {
-      if (this.#options.strictReconfigCheck) checkAddition(this.#health(), isLearner);
+      if (!this.#options.strictReconfigCheck) return;
+      this.#checkAndLog('add', id, () => checkAddition(this.#health(), isLearner));
     });
     return { member, members };
+  }
+
+  #checkAndLog(verb: 'add' | 'remove', id: bigint, check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      const peers = verb === 'add' ? 'majority' : 'all';
+      const reason = isEtcdError(error, 'Unhealthy')
+        ? `local member has not been connected to ${peers} peers, reconfigure breaks active quorum`
+        : 'not enough healthy members';
+      this.#dependencies.logger.warn(`rejecting member ${verb} request; ${reason}`, {
+        'local-member-id': formatId(this.#options.localId),
+        [`requested-member-${verb}`]: verb === 'add' ? `{ID:${formatId(id)}}` : formatId(id),
+        error: errorText(error),
+      });
+      throw error;
+    }
   }
 
   /**
@@ -118,7 +136,7 @@ export class MembershipChanges {
     const { cluster, leadership } = this.#dependencies;
     const check = (): void => {
       if (this.#options.strictReconfigCheck && !cluster.isLearner(id)) {
-        checkRemoval(this.#health(), id);
+        this.#checkAndLog('remove', id, () => checkRemoval(this.#health(), id));
       }
     };
     const removal = this.#change({ kind: 'remove', id }, async () => {

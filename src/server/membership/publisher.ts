@@ -1,3 +1,4 @@
+import { formatDuration } from '../../base/go/duration.js';
 import { eventFields } from '../../base/log-events.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
@@ -20,6 +21,8 @@ export interface PublisherOptions {
   readonly clusterId: bigint;
   readonly name: string;
   readonly clientUrls: readonly string[];
+  /** The timeout of proposals, for the log. */
+  readonly timeoutMs?: number;
 }
 
 export interface PublisherDependencies {
@@ -71,7 +74,7 @@ export class Publisher {
 
   /** Repeats the proposal until it is applied: it waits for a leader, and can be lost if the leader changes. */
   start(): void {
-    const { memberId, clusterId } = this.#options;
+    const { memberId, clusterId, name, clientUrls, timeoutMs } = this.#options;
     const { scope, cluster, logger, proposals, isJustRestored } = this.#dependencies;
     if (scope.isClosed) return;
     this.#isPublishing = true;
@@ -83,12 +86,15 @@ export class Publisher {
     }
     cluster.onMoved = () => this.#repeat();
     const body = this.#request();
+    const fields = {
+      'local-member-id': formatId(memberId),
+      'local-member-attributes': `{Name:${name} ClientURLs:[${clientUrls.join(' ')}]}`,
+      'cluster-id': formatId(clusterId),
+      'publish-timeout': timeoutMs && formatDuration(timeoutMs),
+    };
     const answered: ProposalCallback = (error) => {
       if (error === null) {
-        logger.info('published local member to cluster through raft', {
-          'local-member-id': formatId(memberId),
-          'cluster-id': formatId(clusterId),
-        });
+        logger.info('published local member to cluster through raft', fields);
         this.#isPublishing = false;
         this.#resolve();
         return;
@@ -96,7 +102,7 @@ export class Publisher {
       if (scope.isClosed) return;
       logger.warn(
         'failed to publish local member to cluster through raft',
-        eventFields('waiting-for-quorum', { error: error.message }),
+        eventFields('waiting-for-quorum', { ...fields, error: error.message }),
       );
       // Never retry at once: a refusal is reported within the call, and would be repeated.
       scope.setTimeout(() => this.start(), RETRY_MS);

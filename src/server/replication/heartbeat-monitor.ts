@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { formatDuration } from '../../base/go/duration.js';
 import type { Logger } from '../../base/logger.js';
 import type { Cluster } from '../../membership/index.js';
 import type { MemberMetrics } from '../metrics.js';
@@ -47,6 +48,8 @@ export class HeartbeatMonitor {
       'leader failed to send out heartbeat on time; the process got no CPU time or was busy',
       {
         'heartbeat-interval': `${tickMs}ms`,
+        'expected-duration': formatDuration(2 * tickMs),
+        'exceeded-duration': formatDuration(sinceMs - 2 * tickMs),
         'took-ms': Math.round(sinceMs),
       },
     );

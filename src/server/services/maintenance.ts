@@ -1,5 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { storeSizeFields } from '../../base/go/bytes.js';
+import { formatDuration } from '../../base/go/duration.js';
 import type { Logger } from '../../base/logger.js';
 import { SharedWork } from '../../base/shared-work.js';
 import type { Backend } from '../../storage/backend/index.js';
@@ -25,14 +27,26 @@ export class Maintenance {
 
   /** The outcome is also logged, because clients need not wait for it. */
   defragment(): Promise<void> {
-    const { backend, logger } = this.#dependencies;
+    const { backend, logger, clock } = this.#dependencies;
     return this.#defragmentation.run(0, async () => {
+      const { path } = backend;
+      const [sizeBytes, inUseBytes] = [backend.knownSizeBytes, backend.sizeInUseBytes()];
+      const startMs = clock.nowMs();
+      logger.info('starting defragment');
+      logger.info('defragmenting', { path, ...storeSizeFields(sizeBytes, inUseBytes) });
       try {
         await backend.defragment();
       } catch (error) {
         logger.warn('failed to defragment', { error: errorText(error) });
         throw error;
       }
+      logger.info('finished defragmenting directory', {
+        path,
+        'current-db-size-bytes-diff': backend.sizeBytes() - sizeBytes,
+        'current-db-size-in-use-bytes-diff': backend.sizeInUseBytes() - inUseBytes,
+        ...storeSizeFields(backend.sizeBytes(), backend.sizeInUseBytes()),
+        took: formatDuration(clock.nowMs() - startMs),
+      });
       logger.info('finished defragment', { 'current-db-size-bytes': backend.sizeBytes() });
     });
   }

@@ -18,7 +18,7 @@ export interface SnapshotInstallerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** An installation waits for it: doing both at once would mix up their files. */
-  readonly truncator: Pick<LogTruncator, 'whenIdle'>;
+  readonly truncator: Pick<LogTruncator, 'whenIdle' | 'snapshotIndex'>;
   /** Called in the step in which the new state appears, so that the server can update its own copies. */
   readonly switched?: (snapshot: Snapshot) => void;
   readonly step?: (name: InstallStep) => void;
@@ -55,16 +55,27 @@ export class SnapshotInstaller {
     if (!(await staging.has(index))) {
       throw new SnapshotRefusedError(`no database of the snapshot at ${index} is staged`);
     }
+    const positions = () => ({
+      'current-applied-index': state.backend.consistentIndex,
+      'incoming-leader-snapshot-index': index,
+      'incoming-leader-snapshot-term': term,
+    });
+    logger.info('applying snapshot', {
+      'current-snapshot-index': truncator.snapshotIndex,
+      ...positions(),
+    });
     await truncator.whenIdle();
     await snapshotter.save({ index, term, confState, data: snapshot.data });
     step('snap file saved');
     await persist();
     step('log record durable');
+    logger.info('applied incoming Raft snapshot', { 'snapshot-index': index });
     await reloadState(state, {
       replaceBackend: () => state.backend.replace(staging.finishedPath(index), step),
       switched: () => switched(snapshot),
     });
     step('state reloaded');
+    logger.info('applied snapshot', { 'current-snapshot-index': index, ...positions() });
     logger.info('installed a snapshot', {
       'snapshot-index': index,
       'snapshot-term': term,

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
+import { withoutPatch } from '../../base/version.js';
 import type { Cluster, Member } from '../../membership/index.js';
 import type { EtcdRollback } from '../etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
@@ -112,7 +113,11 @@ export class VersionMonitor {
     }
     const fields = { from: cluster.version, to: decision.version };
     this.#logger.info('updating cluster version using v3 API', fields);
+    const target = { 'cluster-version': withoutPatch(decision.version) };
+    if (cluster.version === undefined)
+      this.#logger.info('setting up initial cluster version using v3 API', target);
     await requests.setClusterVersion(decision.version);
+    this.#logger.info('cluster version is updated', target);
   }
 
   /** No answer could change the version, and each request costs two members a TLS handshake. */
@@ -148,15 +153,17 @@ export class VersionMonitor {
 
   async #ask(peer: Member): Promise<string | undefined> {
     const id = peer.id.toString(16);
+    let failure: string | undefined;
     for (const url of peer.peerUrls) {
       try {
         return (await this.#dependencies.queries.version(url)).server;
       } catch (error) {
-        const fields = { address: url, 'remote-member-id': id, error: errorText(error) };
+        failure = errorText(error);
+        const fields = { address: url, 'remote-member-id': id, error: failure };
         this.#logger.warn('failed to reach the peer URL', fields);
       }
     }
-    this.#logger.warn('failed to get version', { 'remote-member-id': id });
+    this.#logger.warn('failed to get version', { 'remote-member-id': id, error: failure });
     return undefined;
   }
 }

@@ -58,7 +58,7 @@ export class Backend {
   /** The disk space of the key bucket. */
   readonly space: KeyBucketSpace;
   readonly #options: BackendOptions;
-  readonly #path: string;
+  readonly path: string;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #disk: Disk;
@@ -80,7 +80,7 @@ export class Backend {
   ) {
     const { clock, logger, disk = nodeDisk } = dependencies;
     this.#options = options;
-    this.#path = options.path;
+    this.path = options.path;
     this.#clock = clock;
     this.#logger = logger;
     this.#disk = disk;
@@ -415,6 +415,11 @@ export class Backend {
     return this.#store.size.sizeBytes;
   }
 
+  /** The size as last measured. Unlike {@link sizeBytes}, this never touches the disk. */
+  get knownSizeBytes(): number {
+    return this.#store.size.sizeBytes;
+  }
+
   /** Size of the key bucket's records that are not deleted. */
   get liveBytes(): number {
     return this.#store.queue.liveBytes;
@@ -464,7 +469,7 @@ export class Backend {
     const damage =
       found instanceof BackendCorruptError ? found : new BackendCorruptError(found.message);
     // On a full disk there is no note, and the damage is found again.
-    this.#noting = noteWithItsTable(this.#disk, this.#path, damage, this.#store.database).catch(
+    this.#noting = noteWithItsTable(this.#disk, this.path, damage, this.#store.database).catch(
       () => {},
     );
     this.#fail(damage, 'the store is damaged');
@@ -541,11 +546,11 @@ export class Backend {
     await this.#store.queue.discard(reason);
     await this.#store.views.endAll(reason);
     await this.#store.database.close();
-    await moveIntoPlace(this.#disk, this.#path, directory, step);
+    await moveIntoPlace(this.#disk, this.path, directory, step);
     const dependencies = { disk: this.#disk, logger: this.#logger, clock: this.#clock };
     this.#store = this.#storeOn(await openDatabase(this.#options, dependencies));
     await this.#store.size.refresh(0);
-    await removeReplaced(this.#disk, this.#path);
+    await removeReplaced(this.#disk, this.path);
   }
 
   /** Number of open views. Each one keeps deleted data on disk. */
@@ -581,7 +586,7 @@ export class Backend {
     const reason = errorText(cause);
     const failure = new BackendFailedError(`backend: the store failed: ${reason}`, { cause });
     this.#failure = failure;
-    this.#logger.error(event, { path: this.#path, error: reason });
+    this.#logger.error(event, { path: this.path, error: reason });
     this.#store.queue.stop(failure);
     this.#dependencies.onFailure?.(failure);
     return failure;

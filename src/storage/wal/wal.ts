@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { formatDuration } from '../../base/go/duration.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import type { Entry, HardState } from '../../raft/types.js';
@@ -502,7 +503,12 @@ export class Wal {
     const { clock, logger, metrics } = this.#dependencies;
     const tookMs = clock.nowMs() - startMs;
     metrics?.syncTook(tookMs / 1000);
-    if (tookMs > SLOW_SYNC_MS) logger.warn('slow fdatasync', { tookMs });
+    if (tookMs > SLOW_SYNC_MS)
+      logger.warn('slow fdatasync', {
+        took: formatDuration(tookMs),
+        'expected-duration': formatDuration(SLOW_SYNC_MS),
+        tookMs,
+      });
   }
 
   /** Votes and new segments are rare, so they wait for the sync mark. A start then notices if they are lost. */

@@ -203,7 +203,7 @@ describe('an installed snapshot', () => {
     const { staging, snapshotter, state } = data;
     const installer = new SnapshotInstaller({
       ...{ staging, snapshotter, state, clock: systemClock, logger: silentLogger },
-      truncator: { whenIdle: async () => {} },
+      truncator: { snapshotIndex: 0, whenIdle: async () => {} },
     });
     const persist = (): Promise<void> => assert.fail('nothing may be made durable');
     await assert.rejects(installer.install(snapshotAt(database), persist), SnapshotRefusedError);

@@ -180,7 +180,7 @@ export async function takeSnapshot(
     snapshotter,
     state,
     switched,
-    truncator: { whenIdle: async () => {} },
+    truncator: { snapshotIndex: 0, whenIdle: async () => {} },
   });
   await installer.install(snapshot, async () => {
     await durable((done) => log.wal.saveSnapshot(snapshot.metadata, done));

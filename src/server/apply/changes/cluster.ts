@@ -56,6 +56,7 @@ export function decideClusterVersion(context: ApplyContext, version: string): Ch
     cluster.setVersion(version);
     // From 3.6 on, the version of the storage format follows the cluster version.
     cluster.setStorageVersion(storageVersionFor(version));
+    logger.info('updated storage version', { 'new-storage-version': cluster.storageVersion });
   });
 }
 
