@@ -98,7 +98,7 @@ const MODULES = {
 const ORDERS = {
   server: `options errors metrics member-marker kv state replication own-requests snapshots etcd-rollback
     member-data member-snapshots peer-link space version membership apply backup-source raft-node replica leases
-    services server index`,
+    services start-lines server index`,
   recovery: 'directory restore migration backup salvage',
 };
 

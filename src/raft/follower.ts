@@ -216,8 +216,9 @@ function handleSnapshot(core: RaftCore, message: Message): void {
   const snapshot = message.snapshot ?? EMPTY_SNAPSHOT;
   const { index, term } = snapshot.metadata;
   const restored = restore(core, snapshot);
-  const outcome = `${restored ? 'restored' : 'ignored'} snapshot [index: ${index}, term: ${term}]`;
-  logAsEtcd(core, `[commit: ${core.log.committed}] ${outcome}`, { index, term });
+  const text = `[commit: ${core.log.committed}] restored snapshot [index: ${index}, term: ${term}]`;
+  if (restored) logAsEtcd(core, text, { index, term });
+  else core.logger.info('ignored snapshot', { index, term });
   core.send({
     type: MessageType.appendResponse,
     to: message.from,

@@ -61,7 +61,10 @@ export class Leadership {
     const { localId, electionTimeoutMs } = this.#options;
     const fields = { 'local-member-id': formatId(localId) };
     if (driver.leader !== localId) {
-      logger.info('skipped leadership transfer; local server is not leader', fields);
+      logger.info('skipped leadership transfer; local server is not leader', {
+        ...fields,
+        'current-leader-member-id': formatId(driver.leader),
+      });
       return;
     }
     if (cluster.votingMembers().length <= 1) {

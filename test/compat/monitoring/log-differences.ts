@@ -51,6 +51,9 @@ export const ABSENT_PHRASES: Readonly<Record<string, readonly RegExp[]>> = {
     /^setting up serving from embedded/,
     /insecure grpc server due to error/,
   ],
+  'late messages of an earlier term are normal, and may come by the thousand': [
+    /message with lower term/,
+  ],
   'etcd warns at each start, also without users': [/^simple token is not/],
   'after a forced start elsewhere, the data may be the only copy of some writes': [
     /^data-dir used by this member/,
@@ -95,6 +98,6 @@ export const OCCASIONAL_PHRASES: readonly RegExp[] = [
   /leadership transfer(;| failed)/,
   /sends MsgTimeoutNow/,
   /received a Msg(Heartbeat|App) message/,
-  /rejected Msg|rejection from/,
+  /rejected Msg|rejection from|changed leader from/,
   /^successfully notified init/,
 ];

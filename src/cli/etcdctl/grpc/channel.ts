@@ -8,7 +8,7 @@ import { asError, GrpcCode } from '../../../base/errors.js';
 import { type Address, hostOf, parseEndpoint } from './endpoint.js';
 import { Http2Client, PrefaceError } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
-import { RouteError, reach, reasonOf } from './route.js';
+import { connectionFailureText, RouteError, reach } from './route.js';
 import { CallError } from './status.js';
 import { RpcStream } from './stream.js';
 import { encodeTimeout, MAX_TIMER_MS } from './timeouts.js';
@@ -125,7 +125,7 @@ export class Channel {
         throw new Error('the server closed the connection');
       } catch (error) {
         if (this.#client === attempt) this.#client = undefined;
-        const failure = reasonOf(error);
+        const failure = connectionFailureText(error);
         // The deadline cuts the last attempt short, so the error of an earlier attempt is more
         // useful.
         if (!isTimeout(error) || this.lastFailure === undefined) this.lastFailure = failure;

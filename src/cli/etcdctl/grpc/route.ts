@@ -78,7 +78,7 @@ async function reachEitherWay(
     };
   const throughProxy: Attempt = (signal) => tunnel(proxy, target, { signal });
   const proxyFailure = (): string =>
-    tunnelFailure(proxy, target, reasonOf(errors.get(throughProxy) ?? 'i/o timeout'));
+    tunnelFailure(proxy, target, connectionFailureText(errors.get(throughProxy) ?? 'i/o timeout'));
   let directSocket: Socket | undefined;
   const direct: Attempt = async (signal) => {
     directSocket = await dial(target, { signal });
@@ -91,7 +91,10 @@ async function reachEitherWay(
   const socket = await firstConnected(ways.map(greeted), headStartMs, { signal }).catch(() => {
     if (directSocket !== undefined) passedOver.set(key, proxyFailure());
     const cause = errors.get(directSocket === undefined ? throughProxy : direct);
-    throw new RouteError(`${proxyFailure()}; directly: ${reasonOf(errors.get(direct))}`, { cause });
+    throw new RouteError(
+      `${proxyFailure()}; directly: ${connectionFailureText(errors.get(direct))}`,
+      { cause },
+    );
   });
   if (socket === directSocket) {
     const failure = earlierFailure ?? proxyFailure();
@@ -105,7 +108,7 @@ async function reachEitherWay(
  * Why there is no connection. OpenSSL's text around its reason is removed, because it does not help
  * users.
  */
-export function reasonOf(error: unknown): string {
+export function connectionFailureText(error: unknown): string {
   const { message } = asError(error);
   const [, alert, reason] =
     /SSL routines:[^:]*:(?:(?:ssl|tls)v\d+ (alert) )?([^:]+):/.exec(message) ?? [];
