@@ -15,7 +15,7 @@ import { endOf, hostsOf } from './ca.js';
 import { parseDays } from './days.js';
 import { itemsOf, parseHolders } from './holders.js';
 import { instructions } from './instructions.js';
-import { DEFAULT_DIRECTORY, dayOf, Plan } from './plan.js';
+import { CertificatePlan, DEFAULT_DIRECTORY, dayOf } from './plan.js';
 import { isSystemError, writeAll } from './writes.js';
 
 export interface CertsContext {
@@ -93,14 +93,14 @@ export const certs: CommandGroup<CertsContext> = {
 async function carryOut(
   options: OptionValues,
   terminal: CertsContext['terminal'],
-  decide: (plan: Plan) => void,
-): Promise<Plan> {
+  decide: (plan: CertificatePlan) => void,
+): Promise<CertificatePlan> {
   const directory = options.text('dir');
   if (directory === '') throw new UsageError('--dir is empty');
   const days = options.isSet('days') ? parseDays(options.text('days')) : undefined;
   try {
     const program = ownCommand(terminal.environment);
-    const plan = new Plan(directory, { unixMs: systemClock.unixMs(), days }, program);
+    const plan = new CertificatePlan(directory, { unixMs: systemClock.unixMs(), days }, program);
     decide(plan);
     report(plan, await writeAll(plan.writes), terminal);
     return plan;
@@ -111,7 +111,11 @@ async function carryOut(
   }
 }
 
-function report(plan: Plan, exposed: readonly string[], terminal: CertsContext['terminal']): void {
+function report(
+  plan: CertificatePlan,
+  exposed: readonly string[],
+  terminal: CertsContext['terminal'],
+): void {
   const warnings = [...plan.warnings];
   if (exposed.length > 0) {
     warnings.push(

@@ -53,9 +53,9 @@ export interface FoundCertificate {
 }
 
 /** The certificates right in a directory. It passes over all that cannot be read as one. */
-export function certificatesIn(directory: string): FoundCertificate[] {
+export function certificatesIn(directory: string, names = CERTIFICATE_NAME): FoundCertificate[] {
   return ifReadable(() => namesIn(directory))
-    .filter((name) => CERTIFICATE_NAME.test(name))
+    .filter((name) => names.test(name))
     .slice(0, MAX_CERTIFICATE_FILES)
     .flatMap((name) => {
       const path = join(directory, name);

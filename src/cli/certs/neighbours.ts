@@ -1,6 +1,6 @@
 /** Judges the CAs and certificates that other tools or earlier runs have left in the directory. */
 import type { X509Certificate } from 'node:crypto';
-import { basename, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { readCaFile } from '../../transport/index.js';
 import { type Ca, hostsOf } from './ca.js';
 import {
@@ -82,6 +82,14 @@ export function warningsOfRenewal(directory: string, ca: Ca): string[] {
 const isOfPeer = (certificate: X509Certificate): boolean =>
   hostsOf(certificate).length > 0 && certificate.keyUsage?.includes(CLIENT_AUTH) !== false;
 
+/** The CA of the directory that has this one, or has the member's directory that has it. */
+function caAround(directory: string): string | undefined {
+  return ['..', '../..']
+    .map((up) => resolve(directory, up))
+    .flatMap((at) => certificatesIn(at, /^ca\.(?:crt|pem)$/))
+    .at(-1)?.path;
+}
+
 /** `isNew`: this run makes the CA. `hasMember`: it prints how to start a member. */
 export function warningsOfCreation(
   directory: string,
@@ -102,7 +110,10 @@ export function warningsOfCreation(
     ({ certificate }) => hasMember && isOfPeer(certificate),
   );
   const { certFile } = caFilesIn(directory);
+  const outer = isNew ? caAround(directory) : undefined;
   return [
+    outer !== undefined &&
+      `the new ${certFile} is a second CA, inside the directory of ${outer}. Whoever trusts only that one refuses these certificates. To sign with it, run this again with --dir=${dirname(outer)}`,
     foreign.length > 0 &&
       `there is another CA than ${isNew ? 'the new ' : ''}${certFile}: see ${listOf(foreign)}. Whoever trusts only that one refuses these certificates. To sign with it, give a --dir that has it as ca.crt and ca.key`,
     servers.length > 0 &&

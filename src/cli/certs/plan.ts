@@ -7,7 +7,8 @@
  *
  * 1. A key comes before its certificate. If a run is killed between them, the next one uses that key.
  * 2. A certificate is replaced only by one for the same key, so a member never finds a mismatched pair.
- * 3. What other tools have made stays as it is. Their CA is used if it is in the directory itself.
+ * 3. Another tool's CA is used if it is in the directory itself, and `renew --ca` rewrites it with the same name
+ *    and key. All else that other tools have made stays as it is.
  */
 import {
   createPublicKey,
@@ -50,7 +51,7 @@ export interface Outcome {
 }
 
 /** The methods throw an Error with advice if the files do not allow what is asked. */
-export class Plan {
+export class CertificatePlan {
   readonly writes: Write[] = [];
   readonly outcomes: Outcome[] = [];
   readonly warnings = new Set<string>();

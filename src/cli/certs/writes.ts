@@ -77,7 +77,7 @@ async function placeKey(temporary: string, path: string): Promise<void> {
     await link(temporary, path);
   } catch (error) {
     unlessUnsupported(error);
-    // Without links, an empty file reserves the name. `Plan` names one that a crash has left.
+    // Without links, an empty file reserves the name. `CertificatePlan` names one that a crash has left.
     await writeFile(path, '', { flag: 'wx', mode: 0o600 });
     await rename(temporary, path);
   }

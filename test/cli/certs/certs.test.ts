@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path';
 import test from 'node:test';
 import { endOf, hostsOf } from '../../../src/cli/certs/ca.js';
 import { parseHolders } from '../../../src/cli/certs/holders.js';
-import { Plan } from '../../../src/cli/certs/plan.js';
+import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { checkIssued, readKeyPair } from '../../../src/transport/index.js';
 import { recipeIn } from '../../docs/recipes.js';
@@ -33,8 +33,8 @@ function check(certs: Certs, name: string, role: 'client' | 'server' = 'client',
   }
 }
 
-function planAt(certs: Certs, daysAgo: number): Plan {
-  const plan = new Plan(
+function planAt(certs: Certs, daysAgo: number): CertificatePlan {
+  const plan = new CertificatePlan(
     certs.directory,
     { unixMs: Date.now() - daysAgo * DAY_MS, days: 365 },
     'kvorum',

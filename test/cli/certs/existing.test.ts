@@ -14,7 +14,7 @@ import test, { type TestContext } from 'node:test';
 import { endOf, hostsOf } from '../../../src/cli/certs/ca.js';
 import { parseDays } from '../../../src/cli/certs/days.js';
 import { parseHolders } from '../../../src/cli/certs/holders.js';
-import { Plan } from '../../../src/cli/certs/plan.js';
+import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { type CertificateRequest, signCertificate } from '../../../src/transport/index.js';
 import { Certs } from './run.js';
@@ -26,7 +26,11 @@ const daysLeft = (certs: Certs, name: string): number =>
 
 async function madeAt(t: TestContext, daysAgo: number, days: number): Promise<Certs> {
   const certs = new Certs(t);
-  const plan = new Plan(certs.directory, { unixMs: Date.now() - daysAgo * DAY_MS, days }, 'kvorum');
+  const plan = new CertificatePlan(
+    certs.directory,
+    { unixMs: Date.now() - daysAgo * DAY_MS, days },
+    'kvorum',
+  );
   plan.create(parseHolders(['m1=10.0.0.1'], [], []));
   await writeAll(plan.writes);
   return certs;
@@ -263,4 +267,18 @@ test('an empty key, as a crash on a file system without links leaves it, is name
   rmSync(certs.path('m1/tls.crt'));
   writeFileSync(certs.path('m1/tls.key'), '');
   await certs.refuses('create m1=a', /tls\.key is empty: delete it/);
+});
+
+test('a new CA inside the directory of another gets a warning that names it', async (t) => {
+  const certs = await madeAt(t, 0, 365);
+  for (const inner of ['certs', 'm1/certs']) {
+    const plan = new CertificatePlan(
+      certs.path(inner),
+      { unixMs: Date.now(), days: 365 },
+      'kvorum',
+    );
+    plan.create(parseHolders(['m2=10.0.0.2'], [], []));
+    const [warning = ''] = plan.warnings;
+    assert.ok(warning.endsWith(`--dir=${certs.directory}`), warning);
+  }
 });

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import test, { type TestContext } from 'node:test';
 import { getSystemErrorMap } from 'node:util';
 import { parseHolders } from '../../../src/cli/certs/holders.js';
-import { Plan } from '../../../src/cli/certs/plan.js';
+import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { readKeyPair } from '../../../src/transport/index.js';
 import { Certs } from './run.js';
@@ -53,7 +53,7 @@ test('on FAT, too, the later of two runs at once overwrites no key', async (t) =
   const certs = new Certs(t);
   playFat(t);
   const [first = [], second = []] = [1, 2].map(() => {
-    const plan = new Plan(certs.directory, { unixMs: Date.now(), days: 1 }, 'kvorum');
+    const plan = new CertificatePlan(certs.directory, { unixMs: Date.now(), days: 1 }, 'kvorum');
     plan.create(parseHolders([], ['root'], []));
     return plan.writes;
   });
