@@ -192,6 +192,8 @@ if (flags.list) {
   for (const { title, cost } of jobs) console.log(`  ${timesOf(cost)}  ${title}`);
   process.exit(0);
 }
+// Only now, so that a missing build has been reported above.
+await import('../dist/test/support/clear-variables.js');
 console.log(`Test files: ${jobs.length}, on Node.js ${process.version}`);
 if (notInMemory !== undefined) console.log(`All test directories are on disk: ${notInMemory}`);
 const elapsedSeconds = () => (performance.now() - startMs) / 1000;

@@ -9,6 +9,7 @@
  *
  * `--base` and `--same-image` are those of test:kubeadm.
  */
+import '../support/clear-variables.js';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

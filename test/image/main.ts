@@ -5,6 +5,7 @@
  *   npm run test:image                        needs root, and Debian's debootstrap
  *   npm run test:image -- --base <directory>     keeps the base systems there for the next time
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -7,6 +7,7 @@
  * `KVORUM_INTEROP_ETCD` names the program too. Prints a line for each step; the exit code is 1 when one
  * has failed.
  */
+import '../support/clear-variables.js';
 import { parseArgs } from 'node:util';
 import { CleanupList } from '../support/cleanup.js';
 import { etcdVersion, programAt, serverUnderTest } from '../support/programs.js';

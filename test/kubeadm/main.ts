@@ -6,6 +6,7 @@
  *   npm run test:kubeadm -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
  *   npm run test:kubeadm -- --same-image      uses kvorum's image of the last run
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';

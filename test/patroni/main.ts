@@ -6,6 +6,7 @@
  *
  *   npm run test:patroni        needs Debian's packages patroni, postgresql, python3-idna and openssl
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { chmodSync, readFileSync } from 'node:fs';

@@ -10,6 +10,7 @@
  *
  * `--only` takes a name from scenarios.ts. A seed repeats the choices, but not the timing.
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -8,6 +8,7 @@
  * `--bin` has the programs under test, and `--begin-with` those of an earlier version, which write the first data.
  * `--only` takes a shape from shapes.ts. A seed repeats the order of the shapes, but not the timing.
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';

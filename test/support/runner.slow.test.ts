@@ -71,3 +71,20 @@ test('a file has a TMPDIR of its own, which is removed even if the file is kille
     assert.match(directory, /^\/dev\/shm\//);
   assert.equal(existsSync(directory), false);
 });
+
+test("a file gets the tests' variables, but not the caller's settings for etcd", async (t) => {
+  const file = join(temporaryDirectory(t), 'one.test.js');
+  writeFileSync(
+    file,
+    "console.log(Object.keys(process.env).filter((name) => process.env[name] === 'mine').join())",
+  );
+  const environment = {
+    ETCDCTL_API: 'mine',
+    ETCD_NAME: 'mine',
+    KVORUM_ROOT_PASSWORD: 'mine',
+    KVORUM_ETCD_ORACLE: 'mine',
+  };
+  const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
+  const { stdout } = await runCommand(process.execPath, [runner, file], { environment });
+  assert.match(stdout, /^KVORUM_ETCD_ORACLE$/m);
+});

@@ -5,6 +5,7 @@
  *   npm run test:systemd
  *   npm run test:systemd -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';

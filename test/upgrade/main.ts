@@ -7,6 +7,7 @@
  *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
  *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
  */
+import '../support/clear-variables.js';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, renameSync, rmSync } from 'node:fs';
