@@ -1,11 +1,13 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
+import type { LogFields } from '../base/logger.js';
 import { mayBeSecret } from '../base/secrets.js';
 import { misspelledName, sameName } from '../base/spelling.js';
 import { unquoted } from '../base/unquoted.js';
 import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES } from './flags.js';
-import { LEGACY_NAMES } from './legacy-flags.js';
+import { findLegacyFlag, LEGACY_NAMES } from './legacy-flags.js';
+import { FEATURE_OF, isUnknownToEtcd } from './own-variables.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -31,9 +33,20 @@ function loggable(flagName: string, value: string): string {
   return isKey || /password|user$|token$/.test(flagName) ? '***' : value;
 }
 
+/** A feature's details come last, when it is known whether the feature is in use. */
+const NAMES = [...FLAG_NAMES, ...LEGACY_NAMES]
+  .sort()
+  .sort((one, other) => Number(one in FEATURE_OF) - Number(other in FEATURE_OF));
+
+const ignored = (variable: string, reason: string): Notice => ({
+  level: 'warn',
+  message: `${variable} is ignored: ${reason}`,
+  fields: {},
+});
+
 /**
  * Sets flags that are not on the command line from ETCD_* variables.
- * @throws StartError exit code 1 if a value is invalid, or the flag was given another
+ * @throws StartError exit code 1 if a value is invalid, or the flag was given another; but see own-variables.ts
  */
 export function applyEnvironment(environment: Environment, flags: FlagSet): Notice[] {
   const notices: Notice[] = [];
@@ -47,16 +60,30 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
     notices.push({ level: 'warn', message: 'cannot set special environment variable', fields });
     used.add('ETCD_VERSION');
   }
-  for (const name of [...FLAG_NAMES, ...LEGACY_NAMES].sort()) {
+  for (const name of NAMES) {
     const variable = variableName(name);
     const value = environment[variable];
+    const given = fromCommandLine.get(variable);
+    if (value !== undefined && given !== undefined && given !== value && isUnknownToEtcd(name)) {
+      used.add(variable);
+      notices.push(ignored(variable, `--${name} is given too`));
+    }
     if (!value || fromCommandLine.has(variable) || used.has(variable)) continue;
     used.add(variable);
+    const feature = FEATURE_OF[name];
+    if (feature?.isInUse(flags.values) === false) {
+      notices.push(ignored(variable, `it needs ${feature.needs}`));
+      continue;
+    }
     const isQuoted = unquoted(value) !== value.trim();
     try {
       flags.set(name, value);
     } catch (error) {
       if (!(error instanceof FlagValueError)) throw error;
+      if (feature === undefined && isUnknownToEtcd(name)) {
+        notices.push(ignored(variable, `invalid value ${goQuote(value)}: ${error.message}`));
+        continue;
+      }
       const reason = `invalid value ${goQuote(value)} for ${variable}: ${error.message}`;
       invalid = invalidConfig(reason, isQuoted ? QUOTES_ADVICE : adviceOf(error));
       continue;
@@ -116,4 +143,33 @@ function adviceFor(variable: string): { advice?: string } {
   // A known variable is left over if it is empty.
   if (flag === undefined || variableName(flag) === variable) return {};
   return { advice: `Did you mean ${variableName(flag)}?` };
+}
+
+/**
+ * Adds to the fields of a failed start the variables that its error is about, by their flag or their value.
+ * `notices` are those of {@link applyEnvironment}. Errors about etcd's flags keep etcd's text.
+ */
+export function namingVariables(fields: LogFields, notices: readonly Notice[]): LogFields {
+  if (typeof fields.error !== 'string') return fields;
+  let { error } = fields;
+  const variables: string[] = [];
+  for (const {
+    fields: { 'variable-name': variable, 'variable-value': value },
+  } of notices) {
+    const name = NAMES.find((each) => variableName(each) === variable);
+    if (name === undefined || typeof value !== 'string') continue;
+    const legacy = findLegacyFlag(name);
+    const flag = new RegExp(
+      `--${legacy?.kind === 'renamed' ? legacy.target : name}(?![\\w-])`,
+      'g',
+    );
+    const signs =
+      legacy?.kind === 'gate'
+        ? [legacy.gate]
+        : [goQuote(value), `'${value}'`, `(${value})`, ` ${value}:`];
+    if (!flag.test(error) && !signs.some((text) => error.includes(text))) continue;
+    variables.push(variableName(name));
+    if (isUnknownToEtcd(name)) error = error.replace(flag, variableName(name));
+  }
+  return variables.length === 0 ? fields : { ...fields, error, 'set-by': variables.join(', ') };
 }

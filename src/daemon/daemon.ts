@@ -6,6 +6,7 @@ import { eventFields, eventOf } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
+import { namingVariables } from '../config/environment.js';
 import {
   type Config,
   dataRefused,
@@ -90,7 +91,7 @@ export async function runDaemon(
     await serve(outcome.config, logger, reporter);
   } catch (error) {
     const config = outcome instanceof StartError ? undefined : outcome.config;
-    await fail(logger, error, config);
+    await fail(logger, error, config, outcome.notices);
   }
 }
 
@@ -197,9 +198,13 @@ let stopping = false;
  * expect. Process 1 of a container cannot end itself with a signal, so it exits. It ignores both signals until this
  * is called, so call it before a long start.
  */
-export function stopOnSignals(server: Pick<RunningServer, 'stop'>, logger: DaemonLogger): void {
+export function stopOnSignals(
+  server: Pick<RunningServer, 'stop'>,
+  logger: DaemonLogger,
+  ignored: readonly string[] = [],
+): void {
   const stop = (signal: 'SIGTERM' | 'SIGINT'): void => {
-    if (stopping) return;
+    if (stopping || ignored.includes(signal)) return;
     stopping = true;
     const name = signal === 'SIGTERM' ? 'terminated' : 'interrupt';
     logger.info('received signal; shutting down', { signal: name });
@@ -242,13 +247,19 @@ export function watchProcess(logger: () => DaemonLogger): void {
 /**
  * Ends the process after a failed start. Logs the reason and, if the configuration allows a guess, advice.
  */
-async function fail(logger: DaemonLogger, error: unknown, config?: Config): Promise<never> {
+async function fail(
+  logger: DaemonLogger,
+  error: unknown,
+  config?: Config,
+  notices: readonly Notice[] = [],
+): Promise<never> {
   const failure = error instanceof StartError ? error : asStartError(error);
   if ('text' in failure.report) {
     await logger.close();
     writeSync(2, failure.report.text);
   } else {
-    const { level, message, fields } = failure.report.line;
+    const { level, message } = failure.report.line;
+    const fields = namingVariables(failure.report.line.fields, notices);
     const advice =
       Sandbox.ofProcess(process.env)?.adviceFor(error, config) ??
       (config && adviceFor(error, config));
