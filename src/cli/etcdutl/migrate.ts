@@ -13,6 +13,7 @@ import type { Command, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { booleanOption, textOption } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
+import { warningForClients } from './client-changes.js';
 import type { UtlContext } from './context.js';
 import { linesOf, migrationCheckRow, rowPrinter } from './output.js';
 import { forOwnerOf, prepareHandOver } from './owner.js';
@@ -88,6 +89,7 @@ async function check({ terminal, options: global }: UtlContext, invocation: Invo
         return checkMigration({ snapshotPath }, tools);
       }));
   terminal.write(print(migrationCheckRow(found)));
+  terminal.writeError(warningForClients(found.clusterVersion));
 }
 
 async function forget({ terminal, logger }: UtlContext, { options }: Invocation): Promise<void> {
