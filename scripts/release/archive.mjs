@@ -11,10 +11,11 @@ import { OWN_ARCHITECTURE, read, tarFlags } from './release.mjs';
 
 const FOR_READERS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'LICENSE', 'docs', 'deploy'];
 
-/** A program in bin/ may begin with a line for the shell. Its launcher starts Node.js the same way. */
+/** A program in bin/ begins with lines for the shell. Its launcher starts Node.js the same way. */
 function launcherOf(name, text) {
-  const line = /^':' \/\/; (.+)$/m.exec(text)?.[1] ?? 'exec node "$0" "$@"';
-  const start = line
+  const start = text
+    .match(/(?<=^':' \/\/; ).+$/gm)
+    .join('\n')
     .replaceAll('exec node ', 'exec "$lib/node/bin/node" ')
     .replaceAll('"$0"', `"$lib/kvorum/bin/${name}"`);
   return `${read('scripts/release/launcher.sh')}${start}\n`;

@@ -11,16 +11,19 @@ import { EXIT } from './framework/exit.js';
 import { ProgramRun } from './framework/program.js';
 import type { Terminal } from './framework/terminal.js';
 
-export { KVORUM } from './etcdctl/registry.js';
+export { ignoreSignalsAsClient } from '../daemon/signals.js';
+export { ETCDCTL, KVORUM } from './etcdctl/registry.js';
 
 /**
  * Runs the `etcdctl` program, or `kvorum`, which has the same commands and some more.
+ * `runMoved` is etcdutl, which this small bundle lacks.
  * @returns the exit code
  */
 export async function runEtcdctl(
   given: readonly string[],
   terminal: Terminal,
   program: Program = ETCDCTL,
+  runMoved?: (argv: readonly string[]) => Promise<void>,
 ): Promise<number> {
   const argv = originalArguments(given);
   const { environment } = terminal;
@@ -31,6 +34,7 @@ export async function runEtcdctl(
   let session: Session | undefined;
   const run = new ProgramRun(program, {
     terminal,
+    runMoved,
     variableOf: (name) => environment[variableName(name)],
     createContext(options, inherited) {
       const check = (): void =>

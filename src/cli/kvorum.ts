@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs';
 import type { Environment } from '../config/index.js';
+import { ignoreSignals, ignoreSignalsAsClient } from '../daemon/signals.js';
 import { writeOutput } from '../daemon/standard-output.js';
 import type { Program } from './etcdctl/command.js';
 import { GLOBAL_OPTIONS } from './etcdctl/global-options.js';
@@ -90,6 +91,7 @@ export async function runKvorum(
   environment: Environment,
   loadClient: () => ClientProgram,
 ): Promise<void> {
+  ignoreSignalsAsClient();
   const route = routeOf(commandLine);
   // The commands of etcd's old API, such as `ls`, are in no list.
   const mayBeOld = route.program === 'unknown' && environment.ETCDCTL_API === '2';
@@ -103,7 +105,7 @@ export async function runKvorum(
   if (program === 'resize')
     process.exit(await (await import('./resize.js')).runResize(argv, environment));
   if (program === 'etcdutl') {
-    (await import('../daemon/signals.js')).ignoreSignals();
+    ignoreSignals();
     const { runEtcdutl } = await import('./etcdutl.js');
     const { processTerminal } = await import('./etcdctl.js');
     process.exit(await runEtcdutl(argv, processTerminal(), 'kvorum'));

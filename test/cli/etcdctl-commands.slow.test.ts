@@ -162,7 +162,7 @@ describe('against a member', () => {
     const several = `--endpoints=${member.clientAddress},${other.clientAddress}`;
     const refused = await etcdctl(['snapshot', 'save', file, several]);
     assert.equal(refused.code, 5);
-    assert.match(refused.stderr, /requested to one selected node, not multiple/);
+    assert.match(refused.stderr, /belong to different clusters/);
     const dead = ['--endpoints=127.0.0.1:1', '--command-timeout=200ms'];
     assert.equal((await etcdctl(['snapshot', 'save', file, ...dead])).code, 5);
     assert.ok(!existsSync(file) && !existsSync(`${file}.part`));

@@ -35,3 +35,16 @@ export const findCommandWord = (
   argv: readonly string[],
   inherited: readonly OptionSpec[],
 ): number => findPositional(argv, [helpOption(''), ...inherited]);
+
+/** The line without these flags and their values. */
+export function withoutFlags(argv: readonly string[], specs: readonly OptionSpec[]): string[] {
+  const kept: string[] = [];
+  for (let index = 0; index < argv.length; index++) {
+    const word = argv[index] as string;
+    if (word === '--') return [...kept, ...argv.slice(index)];
+    const flag = isFlag(word) ? readFlag(word, specs) : undefined;
+    if (flag?.spec === undefined) kept.push(word);
+    else if (flag.value === undefined) index++;
+  }
+  return kept;
+}

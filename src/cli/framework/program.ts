@@ -16,7 +16,7 @@ import {
   resolveName,
 } from './command.js';
 import { CommandError, EXIT } from './exit.js';
-import { findCommandWord, helpOption } from './flag-words.js';
+import { findCommandWord, helpOption, withoutFlags } from './flag-words.js';
 import { cobraLayout } from './help.js';
 import { booleanOption, type OptionSpec, type OptionValues } from './options.js';
 import type { Terminal } from './terminal.js';
@@ -26,6 +26,8 @@ export interface Host<Context> {
   readonly terminal: Pick<Terminal, 'write' | 'writeError'>;
   /** The environment's value for a global option, or for one of a group. */
   variableOf?(optionName: string): string | undefined;
+  /** Runs a command that has moved to another program. Without this, such a command fails. */
+  readonly runMoved?: ((argv: readonly string[]) => Promise<void>) | undefined;
   /** `inherited` are the global options and those of the command's group. */
   createContext(options: OptionValues, inherited: readonly OptionSpec[]): Context;
 }
@@ -74,8 +76,15 @@ class CommandNode<Context> extends PflagCommand {
       return { operands: [resolveName(this.#entries, word) ?? word], unknown: rest };
     }
     const notice = `"${this.#path} ${word}" is now "${moved[word]}"`;
-    const hasArguments = rest.includes('--') || findCommandWord(rest, this.#inherited) >= 0;
-    if (hasArguments) throw new CommandError(EXIT.error, notice);
+    if (withoutFlags(rest, [helpOption(''), ...this.#inherited]).length > 0) {
+      const { runMoved, terminal } = this.#host;
+      if (runMoved === undefined) throw new CommandError(EXIT.error, notice);
+      terminal.writeError(`Warning: ${notice}\n`);
+      // Scripts give all their commands the flags for connecting, which the other program lacks.
+      const unused = this.#inherited.filter(({ name }) => name !== 'write-out');
+      this.action(() => runMoved([this.name(), word, ...withoutFlags(rest, unused)]));
+      return { operands: [], unknown: [] };
+    }
     // Without a file, a command that has moved has nothing to do: as in etcdctl, that is help.
     this.hook('postAction', () => this.#host.terminal.writeError(`${notice}\n`));
     return this.#parseOwnFlags(rest);

@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
 import { errorText } from '../../../base/errors.js';
+import { ignore } from '../../../daemon/signals.js';
 import { KV, Lease } from '../../../proto/generated/etcdserverpb.js';
 import { UsageError } from '../../framework/arguments.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { integerOption, type OptionValues } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
+import { childStart } from '../child-start.js';
 import type { Command, Invocation } from '../command.js';
 import {
   Contender,
@@ -87,17 +89,20 @@ async function giveUp(session: Session, connection: Connection, id: bigint): Pro
 /** Runs the command while the lock is held, and returns its exit code. */
 function runCommand(
   session: Session,
-  [file = '', ...rest]: readonly string[],
+  command: readonly string[],
   key: string,
   revision: number,
 ): Promise<void> {
   const lock = { ETCD_LOCK_KEY: key, ETCD_LOCK_REV: String(revision) };
   const env = { ...lock, ...session.terminal.environment };
-  const child = spawn(file, rest, { env, stdio: ['ignore', 'inherit', 'inherit'] });
+  // However often these come, the lock must last as long as the command.
+  const interrupts = ['SIGINT', 'SIGTERM'];
+  const child = spawn(...childStart(command, env, interrupts));
+  child.once('close', ignore(interrupts));
   return new Promise((resolve, reject) => {
     child.on('error', (error) => {
       const isMissing = 'code' in error && error.code === 'ENOENT';
-      const reason = `exec: ${JSON.stringify(file)}: executable file not found in $PATH`;
+      const reason = `exec: ${JSON.stringify(command[0])}: executable file not found in $PATH`;
       reject(new CommandError(EXIT.error, isMissing ? reason : error.message));
     });
     child.on('exit', (code, signal) => {

@@ -7,6 +7,7 @@ import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { checkSnapshotTarget, openErrorText } from '../file-errors.js';
 import type { Session } from '../session.js';
+import { chooseSource } from './snapshot-source.js';
 
 /** The size of the SHA-256 after the pages. The pages' size is a multiple of SECTOR_BYTES. */
 const DIGEST_BYTES = 32;
@@ -19,10 +20,10 @@ const failed = (message: string): CommandError => new CommandError(EXIT.interrup
 /** Writes the received data and makes it durable; returns the server's version. */
 async function receive(session: Session, file: FileHandle): Promise<string> {
   const { options } = session;
-  const connection = await session.connect();
+  const endpoint = await chooseSource(session);
+  const connection = await session.connect([endpoint]);
   // By default the transfer has no time limit, but connecting has one.
   if (!(await connection.isReachable(session.commandTimeoutMs))) {
-    const [endpoint] = await session.endpoints();
     const reason = connection.lastFailure ?? 'no answer';
     throw failed(`cannot reach ${endpoint} (${reason}): set its address with --endpoints`);
   }
@@ -70,11 +71,6 @@ async function runSave(session: Session, invocation: Invocation): Promise<void> 
     throw new CommandError(EXIT.badArguments, message);
   }
   await session.prepare();
-  const endpoints = await session.endpoints();
-  if (endpoints.length !== 1) {
-    const list = `[${endpoints.join(' ')}]`;
-    throw failed(`snapshot must be requested to one selected node, not multiple ${list}`);
-  }
   checkSnapshotTarget(path, EXIT.interrupted);
   const part = `${path}.part`;
   const file = await open(part, 'w', 0o600).catch((error: unknown) => {

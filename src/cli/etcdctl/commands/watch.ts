@@ -11,6 +11,7 @@ import { parseArguments, UsageError } from '../../framework/arguments.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
+import { childStart } from '../child-start.js';
 import type { Command, Invocation } from '../command.js';
 import { splitWords } from '../go-syntax.js';
 import { inputLines } from '../lines.js';
@@ -115,7 +116,6 @@ function show(session: Session, response: WatchResponse, command: readonly strin
 
 /** Runs the command once per event, one after the other, with the event in its environment. */
 function runForEvents(session: Session, response: WatchResponse, command: readonly string[]): void {
-  const [file = '', ...rest] = command;
   for (const { type, kv } of response.events) {
     const environment = {
       ...session.terminal.environment,
@@ -124,11 +124,7 @@ function runForEvents(session: Session, response: WatchResponse, command: readon
       ETCD_WATCH_KEY: quoteBytes(kv?.key ?? Buffer.alloc(0)),
       ETCD_WATCH_VALUE: quoteBytes(kv?.value ?? Buffer.alloc(0)),
     };
-    const result = spawnSync(file, rest, {
-      env: environment,
-      // Standard input has the lines of `watch -i`, or of the script around it.
-      stdio: ['ignore', 'inherit', 'inherit'],
-    });
+    const result = spawnSync(...childStart(command, environment));
     if (result.status === 0) continue;
     const words = `[${command.map(goQuote).join(' ')}]`;
     const reason = result.error?.message ?? describeExit(result.status, result.signal);
