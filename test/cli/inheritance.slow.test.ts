@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runCommand } from '../support/command.js';
@@ -93,3 +95,24 @@ for (const directory of [OWN, process.env.KVORUM_ETCD_RELEASE || []].flat()) {
 test('so does kvorum', { skip }, (t) =>
   check(t, OWN, (script) => script.replace(/\betcd(?:ctl)? /, 'kvorum ')),
 );
+
+test('etcdutl ends at a signal while it waits for a pipe, and leaves no copy', {
+  skip,
+}, async (t) => {
+  const cwd = temporaryDirectory(t);
+  const script = `mkfifo pipe; ${TRAP} "$0" snapshot status pipe`;
+  const child = spawn('sh', ['-c', script, join(OWN, 'etcdutl')], {
+    cwd,
+    env: { ...process.env, TMPDIR: cwd },
+  });
+  t.after(() => child.kill('SIGKILL'));
+  await waitUntil(
+    () => 'a temporary directory',
+    async () => readdirSync(cwd).length > 1,
+  );
+  const writer = await open(join(cwd, 'pipe'), 'w');
+  t.after(() => writer.close());
+  for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) child.kill(signal);
+  assert.deepEqual(await once(child, 'exit'), [null, 'SIGTERM']);
+  assert.deepEqual(readdirSync(cwd), ['pipe']);
+});

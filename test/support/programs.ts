@@ -122,7 +122,11 @@ function isNodeScript(path: string): boolean {
   const file = openSync(path, 'r');
   try {
     const sizeBytes = readSync(file, head, 0, head.length, 0);
-    return /^#!.*\bnode\b/.test(head.toString('latin1', 0, sizeBytes));
+    // The programs in bin/ are for both. Only etcdctl's lines for the shell give Node an option.
+    return (
+      !path.endsWith('etcdctl') &&
+      /^#!.*(?:\bnode\b|\n':' \/\/;)/.test(head.toString('latin1', 0, sizeBytes))
+    );
   } finally {
     closeSync(file);
   }

@@ -22,6 +22,7 @@ import { systemClock } from '../../base/clock.js';
 import { escapeInvisible } from '../../base/invisible.js';
 import { shellLine } from '../../base/shell-line.js';
 import { reasonOf } from '../../base/system-errors.js';
+import { ignoredByCaller } from '../../daemon/signals.js';
 import { salvageCommand } from '../../recovery/restore/snapshot-file.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
@@ -141,7 +142,13 @@ export async function withTemporaryDirectory<T>(
 ): Promise<T> {
   const directory = await makeTemporaryDirectory(parent, 'kvorum-source-');
   const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  const exit = (): never => process.exit(EXIT.interrupted);
+  const exit = (signal: NodeJS.Signals = 'SIGTERM'): void => {
+    if (ignoredByCaller()?.includes(signal)) return;
+    remove();
+    // An exit would wait for a thread that reads a stalled pipe. Only process 1 outlives the signal.
+    process.removeAllListeners(signal).kill(process.pid, signal);
+    process.exit(EXIT.interrupted);
+  };
   process.once('exit', remove);
   // Under nohup, the program has a listener that ignores the signal.
   if (process.listenerCount('SIGHUP') === 0) process.once('SIGHUP', exit);

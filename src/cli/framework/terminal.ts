@@ -9,5 +9,5 @@ export interface Terminal {
   /** Whether a user sees the output on stderr immediately. */
   readonly showsProgress: boolean;
   /** Calls back on Ctrl-C or when the program should end; returns a function that cancels this. */
-  onInterrupt(callback: () => void): () => void;
+  onInterrupt(callback: (signal?: NodeJS.Signals) => void): () => void;
 }
