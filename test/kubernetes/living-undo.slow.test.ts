@@ -57,10 +57,22 @@ const OF_EACH_WORKLOAD: Record<string, Mistake> = {
     await undo(shop, good);
     assert.equal(await uid(), before);
   },
-  async 'a deletion and a new one of that name'(shop, good) {
+  async 'a deletion and a new one of that name'(shop) {
+    const owner = async () => {
+      const { apiVersion, kind, metadata } = await shop.call('GET', `${shop.workload}/web`);
+      return { apiVersion, kind, name: 'web', uid: metadata.uid };
+    };
+    await shop.call('POST', 'secrets', {
+      metadata: { name: 'a', ownerReferences: [await owner()] },
+    });
+    const good = await store.revision();
     await remove(shop);
+    await shop.until('its end', async () => (await shop.list('secrets')).length === 0);
     await shop.deploy('bad');
     await undo(shop, good);
+    assert.deepEqual((await shop.call('GET', 'secrets/a')).metadata.ownerReferences, [
+      await owner(),
+    ]);
   },
 };
 
@@ -140,6 +152,55 @@ const OTHERS: Record<string, Mistake> = {
       await undo(shop, good);
       for (const resource of resources)
         assert.equal((await shop.list(`${resource}?labelSelector=is=good`)).length, 1, resource);
+    }
+  },
+  async 'custom resources, whose status stays only if an operator reports it'(shop) {
+    const state = (is: string) => ({ spec: { is }, status: { is } });
+    for (const [kind, hasOperator] of Object.entries({ Cart: false, Till: true })) {
+      const plural = `${kind.toLowerCase()}s`;
+      const schema = {
+        openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
+      };
+      const version = {
+        name: 'v1',
+        served: true,
+        storage: true,
+        schema,
+        subresources: hasOperator ? { status: {} } : {},
+      };
+      await client.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+        metadata: { name: `${plural}.example.com` },
+        spec: {
+          group: 'example.com',
+          scope: 'Namespaced',
+          names: { plural, kind },
+          versions: [version],
+        },
+      });
+      await shop.until(
+        plural,
+        async () => (await client.send('GET', `/apis/example.com/v1/${plural}`)).status === 200,
+      );
+      await shop.call('POST', plural, {
+        apiVersion: 'example.com/v1',
+        kind,
+        metadata: { name: 'a' },
+      });
+      const set = async (is: string) => {
+        if (hasOperator) await shop.call('PATCH', `${plural}/a/status`, state(is));
+        return (await shop.call('PATCH', `${plural}/a`, state(is))).metadata;
+      };
+      const [good, bad] = [await set('good'), await set('bad')];
+      await undo(shop, Number(good.resourceVersion));
+      const { spec, status, metadata } = await shop.call('GET', `${plural}/a`);
+      assert.deepEqual(
+        [spec, status, metadata.generation],
+        [{ is: 'good' }, { is: hasOperator ? 'bad' : 'good' }, bad.generation + 1],
+      );
+      await store.kvorum(
+        `undo /registry/example.com/${plural}/${shop.name}/a --rev=${good.resourceVersion} --yes`,
+      );
+      assert.deepEqual((await shop.call('GET', `${plural}/a`)).status, { is: 'good' });
     }
   },
   async 'a namespace that is still terminating'(shop) {

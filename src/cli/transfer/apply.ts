@@ -70,11 +70,12 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
       (change) => change.place.id !== undefined && change.lease === 0n && !isRolloutRecord(change),
     );
     await Promise.all(
-      objects.map(async ({ key, place }) => {
+      objects.map(async ({ key, value, place }) => {
         const [now] = (await plan.present.cluster.call(KV.methods.range, { key })).kvs;
         // A controller may have made another object of that name.
-        const id = readable(objectOf(now))?.id;
-        if (now === undefined || (place.id && id && id !== place.id)) missing.add(key);
+        const { id, isBeingDeleted } = readable(objectOf(now)) ?? {};
+        const isGoing = isBeingDeleted && !readable(objectOf({ value }))?.isBeingDeleted;
+        if (now === undefined || isGoing || (place.id && id && id !== place.id)) missing.add(key);
       }),
     );
   }

@@ -89,7 +89,7 @@ export const importKeys: Command = {
     if (path === undefined || given.length > 1) {
       throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
     }
-    const run = new PlanRun(options, terminal, { scope: { createsAll: true } });
+    const run = new PlanRun(options, terminal, { scope: { isImport: true } });
     const renaming = new Renaming(options);
     const cluster = await connect(session);
     const reader = new EntryReader(options.boolean('allow-empty-values'));

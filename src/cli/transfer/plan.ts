@@ -182,7 +182,8 @@ export class Plan {
 
   async *#writesOf(stage: number): AsyncGenerator<Change> {
     for await (const change of this.changes()) {
-      if (isWrite(change.action) && this.order.stageOf(change.place) === stage) yield change;
+      if (isWrite(change.action) && this.order.stageOf(change.place) === stage)
+        yield { ...change, value: this.objects.controllers.withOwners(change.value) };
     }
   }
 

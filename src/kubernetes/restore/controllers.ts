@@ -5,7 +5,7 @@
 import { namespaceOf, resourceOf } from '../keys.js';
 import { mayBeObject, objectOf, readable, type StoredPair } from './objects.js';
 import type { Surveys } from './surveys.js';
-import { asUpdate, haveSameStatus } from './update.js';
+import { asUpdate, haveSameStatus, withOwners } from './update.js';
 
 /** Controllers make these again. Not so a Secret or a claim that they own: its content would be another. */
 const RUNNING_STATE = [
@@ -20,8 +20,8 @@ export const isRolloutRecord = (pair: StoredPair): boolean =>
 export interface Scope {
   /** The key or prefix that the operator has given. If it lies within one resource, that is meant. */
   readonly named?: Buffer;
-  /** For an import, whose target may have no controllers yet. */
-  readonly createsAll?: boolean;
+  /** An import creates all that is missing, since its target may have no controllers yet. */
+  readonly isImport?: boolean;
 }
 
 interface Location {
@@ -34,6 +34,8 @@ interface Location {
 export class Controllers {
   readonly #surveys: Surveys;
   readonly #scope: Scope;
+  /** See {@link withOwners}. At most one for each workload of the cluster. */
+  readonly #successors = new Map<string, string>();
 
   constructor(surveys: Surveys, scope: Scope) {
     this.#surveys = surveys;
@@ -46,15 +48,23 @@ export class Controllers {
     if (location === undefined) return wanted.value;
     const isTheirs = isRunningState(wanted, location);
     if (current === undefined) {
-      if (!isTheirs || this.#scope.createsAll) return wanted.value;
+      if (!isTheirs || this.#scope.isImport) return wanted.value;
       // An encrypted object may be one that people wrote.
       return objectOf(wanted) === 'opaque' || isRolloutRecord(wanted) ? wanted.value : undefined;
     }
-    if (isTheirs) return undefined;
-    const value = asUpdate(wanted.value, current, keepsStatus(location));
+    // An orphan gets its owner back.
+    if (isTheirs && isRunningState({ ...wanted, value: current }, location)) return undefined;
+    const value = asUpdate(wanted.value, current, this.#keepsStatus(location, current));
+    const [then, next] = [wanted, { value }].map((pair) => readable(objectOf(pair))?.id);
+    if (then && next && then !== next) this.#successors.set(then, next);
     const keepsCustomStatus =
       value === current && isCustom(location) && !haveSameStatus(wanted.value, current);
     return keepsCustomStatus ? undefined : value;
+  }
+
+  /** Completes a result of {@link valueFor}, once that has seen all owners. */
+  withOwners(value: Buffer): Buffer {
+    return withOwners(value, this.#successors);
   }
 
   /** If an object is the state of running controllers: the key of its namespace. */
@@ -69,8 +79,17 @@ export class Controllers {
     earlier: () => Promise<Buffer | undefined>,
   ): Promise<boolean> {
     const location = await this.#locate(later);
-    const value = location && keepsStatus(location) ? await earlier() : undefined;
+    const value =
+      location && this.#keepsStatus(location, later.value) ? await earlier() : undefined;
     return value !== undefined && asUpdate(value, later.value, true) === later.value;
+  }
+
+  /** The status of a custom resource may be data that people wrote, or that nobody writes again. */
+  #keepsStatus(location: Location, value: Buffer): boolean {
+    if (location.namespaceKey === undefined) return false;
+    if (!isCustom(location)) return true;
+    const isAskedFor = location.isNamed || this.#scope.isImport;
+    return !isAskedFor && readable(objectOf({ value }))?.hasReport === true;
   }
 
   /** Undefined for all but an object below the prefix of an API server. */
@@ -99,7 +118,3 @@ function isRunningState(pair: StoredPair, { resource, namespaceKey, isNamed }: L
 }
 
 const isCustom = ({ resource }: Location): boolean => resource.includes('.');
-
-/** The status of a custom resource may be data that nobody writes again, so the operator can ask for it. */
-const keepsStatus = (location: Location): boolean =>
-  location.namespaceKey !== undefined && !(location.isNamed && isCustom(location));

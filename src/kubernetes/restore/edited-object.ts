@@ -1,4 +1,5 @@
 /** Changes a few fields of a stored object. All others stay, also those of a newer Kubernetes. */
+import { readJson } from '../json.js';
 import { readFields, splitFields, type WholeField } from '../message-reader.js';
 import { messageType } from '../message-types.js';
 import { messageOf, PROTOBUF, readStoredValue } from '../stored-value.js';
@@ -60,6 +61,16 @@ export class EditedObject {
       const entry = [path.at(-1) ?? '', value].map((text, at) => field(at + 1, Buffer.from(text)));
       return [field(number, Buffer.concat(entry))];
     });
+  }
+
+  /** Replaces a UID within a field. Both must have the same length, so that protobuf's lengths stay right. */
+  replace(path: Path, uid: string, by: string): void {
+    const own = this.#protobuf;
+    const parts = own ? partsAt(own.type, own.message, path) : [];
+    const text = Buffer.concat(parts).toString('latin1').replaceAll(uid, by);
+    this.#change(path, readJson(toJson(this.get(path)).replaceAll(uid, by)), () => [
+      Buffer.from(text, 'latin1'),
+    ]);
   }
 
   /** CBOR becomes JSON, which every API server reads. */

@@ -21,6 +21,7 @@ const RUNNING_FIELDS: ReadonlyMap<string, readonly Path[]> = new Map([
 ]);
 
 const WORKLOAD = /^(?:apps\/|batch\/|ReplicationController$)/;
+const UID = /^[\da-f-]{36}$/;
 const SELECTOR = ['spec', 'selector'];
 
 /** The value that takes `current` back to `wanted`. It is `current` itself if only controllers have written since. */
@@ -30,7 +31,9 @@ export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean):
   const [next, running] = [new EditedObject(wanted), new EditedObject(current)];
   const agreeOn = (path: Path): boolean => toJson(next.get(path)) === toJson(running.get(path));
   // A workload that was made anew keeps its UID, and so its pods. The garbage collector would not notice a change of it.
-  if (then.id !== now.id && !(WORKLOAD.test(now.kind) && agreeOn(SELECTOR))) return wanted;
+  const isSameWorkload =
+    WORKLOAD.test(now.kind) && agreeOn(SELECTOR) && UID.test(then.id) && UID.test(now.id);
+  if (then.id !== now.id && !isSameWorkload) return wanted;
 
   const kept = next.hasFormOf(running)
     ? [...IDENTITY, ...(keepsStatus ? [STATUS] : []), ...(RUNNING_FIELDS.get(now.kind) ?? [])]
@@ -48,6 +51,19 @@ export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean):
     next.set(path, path === GENERATION ? raised : String(raised));
   }
   return next.toBytes();
+}
+
+/** `successors` maps the old UID of a workload to the one that it keeps. Under the old one, its claims would be deleted. */
+export function withOwners(value: Buffer, successors: ReadonlyMap<string, string>): Buffer {
+  if (successors.size === 0) return value;
+  let object: EditedObject | undefined;
+  for (const { id } of readable(objectOf({ value }))?.owners ?? []) {
+    const successor = successors.get(id);
+    if (successor === undefined) continue;
+    object ??= new EditedObject(value);
+    object.replace(['metadata', 'ownerReferences'], id, successor);
+  }
+  return object?.toBytes() ?? value;
 }
 
 /** Both must be readable objects. */

@@ -4,6 +4,7 @@ import type { KubernetesClient, KubernetesObject, List } from './client.js';
 const PATIENCE_MS = 120_000;
 const GROUPS = {
   'apps/v1': ['deployments', 'statefulsets', 'daemonsets', 'replicasets', 'controllerrevisions'],
+  'example.com/v1': ['carts', 'tills'],
   'batch/v1': ['jobs', 'cronjobs'],
   'discovery.k8s.io/v1': ['endpointslices'],
   'coordination.k8s.io/v1': ['leases'],
@@ -11,17 +12,19 @@ const GROUPS = {
 export const NODE = 'node';
 
 export interface Item extends KubernetesObject {
-  readonly metadata: KubernetesObject['metadata'] & { generation: number };
+  readonly metadata: KubernetesObject['metadata'] & {
+    generation: number;
+    ownerReferences?: { uid: string }[];
+  };
   readonly spec: {
     containers: { image: string }[];
     restartPolicy: string;
     holderIdentity: string;
     replicas: number;
   };
-  readonly status: { podIP?: string; completionTime?: string; observedGeneration: number };
+  readonly status: { podIP?: string; completionTime?: string };
   readonly endpoints?: { addresses: string[] }[];
   readonly subsets?: { addresses?: { ip: string }[] }[];
-  readonly data?: object;
 }
 
 export const podSpec = (image: string) => ({
