@@ -97,8 +97,8 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly #heartbeatMonitor: HeartbeatMonitor;
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
-  #loggedLeader = NO_NODE;
   #ledTerm = 0;
+  #loggedLeader = NO_NODE;
 
   constructor(
     options: ServerOptions,
