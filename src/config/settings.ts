@@ -34,7 +34,7 @@ export function describeSettings(config: Config): Record<string, unknown> {
 /** Without the token and the user, which may contain a password. */
 function discovery(config: Config['discovery']): Record<string, unknown> {
   return {
-    'discovery-endpoints': config.endpoints.join(),
+    'discovery-endpoints': config.endpoints.map((one) => one.replace(/[^/]*@/, '')).join(),
     'discovery-dial-timeout': formatDuration(config.dialTimeoutMs),
     'discovery-request-timeout': formatDuration(config.requestTimeoutMs),
     'discovery-keepalive-time': formatDuration(config.keepaliveTimeMs),
