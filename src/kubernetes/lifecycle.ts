@@ -16,8 +16,6 @@ export interface Lifecycle {
   readonly owners: readonly Owner[];
   /** A controller writes it, not people. */
   readonly hasController: boolean;
-  /** Somebody has written its status by itself, as controllers do. */
-  readonly hasReport: boolean;
   /** It runs nothing, and only keeps the template of a rollout. */
   readonly isRolloutRecord: boolean;
   readonly finalizers: readonly string[];
@@ -63,7 +61,6 @@ export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined
     kind,
     owners,
     hasController: hasController(kind, metadata),
-    hasReport: listOf(metadata.managedFields).some((one) => fieldsOf(one).subresource === 'status'),
     isRolloutRecord:
       kind === 'apps/ControllerRevision' ||
       (kind === 'apps/ReplicaSet' && fieldsOf(object.spec).replicas === 0),

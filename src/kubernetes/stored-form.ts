@@ -13,7 +13,11 @@ export interface StoredForm {
   readonly encoding?: 'protobuf' | 'json' | 'cbor';
   readonly apiVersion?: string;
   /** Of a CustomResourceDefinition: the versions that it defines, and those that its objects may have. */
-  readonly definition?: { readonly versions: string[]; readonly storedVersions: string[] };
+  readonly definition?: {
+    readonly versions: string[];
+    readonly storedVersions: string[];
+    readonly hasStatusSubresource: boolean;
+  };
 }
 
 const KMS_V2 = 'kms:v2:';
@@ -41,7 +45,7 @@ export function storedFormOf(value: Uint8Array): StoredForm | undefined {
     encryption: '',
     encoding: stored.encoding,
     apiVersion: String(object.apiVersion),
-    ...(isDefinition && { definition: versionsOf(object) }),
+    ...(isDefinition && { definition: definitionOf(object) }),
   };
 }
 
@@ -72,7 +76,7 @@ function kmsKeyIdOf(how: string, value: Uint8Array): string | undefined {
   return undefined;
 }
 
-function versionsOf({ spec, status }: Fields): NonNullable<StoredForm['definition']> {
+function definitionOf({ spec, status }: Fields): NonNullable<StoredForm['definition']> {
   const fieldOf = (parent: Value | undefined, name: string): Value | undefined =>
     parent !== undefined && isFields(parent) ? parent[name] : undefined;
   const listOf = (value: Value | undefined): readonly Value[] =>
@@ -80,5 +84,8 @@ function versionsOf({ spec, status }: Fields): NonNullable<StoredForm['definitio
   return {
     versions: listOf(fieldOf(spec, 'versions')).map((one) => String(fieldOf(one, 'name'))),
     storedVersions: listOf(fieldOf(status, 'storedVersions')).map(String),
+    hasStatusSubresource: [spec, ...listOf(fieldOf(spec, 'versions'))].some((one) =>
+      fieldOf(fieldOf(one, 'subresources'), 'status'),
+    ),
   };
 }

@@ -25,6 +25,7 @@ export interface Scope {
 }
 
 interface Location {
+  readonly registry: string;
   readonly resource: string;
   /** The key of its namespace, if that exists. */
   readonly namespaceKey: string | undefined;
@@ -54,7 +55,7 @@ export class Controllers {
     }
     // An orphan gets its owner back.
     if (isTheirs && isRunningState({ ...wanted, value: current }, location)) return undefined;
-    const value = asUpdate(wanted.value, current, this.#keepsStatus(location, current));
+    const value = asUpdate(wanted.value, current, await this.#keepsStatus(location));
     const [then, next] = [wanted, { value }].map((pair) => readable(objectOf(pair))?.id);
     if (then && next && then !== next) this.#successors.set(then, next);
     const keepsCustomStatus =
@@ -79,17 +80,17 @@ export class Controllers {
     earlier: () => Promise<Buffer | undefined>,
   ): Promise<boolean> {
     const location = await this.#locate(later);
-    const value =
-      location && this.#keepsStatus(location, later.value) ? await earlier() : undefined;
+    const value = location && (await this.#keepsStatus(location)) ? await earlier() : undefined;
     return value !== undefined && asUpdate(value, later.value, true) === later.value;
   }
 
   /** The status of a custom resource may be data that people wrote, or that nobody writes again. */
-  #keepsStatus(location: Location, value: Buffer): boolean {
+  async #keepsStatus(location: Location): Promise<boolean> {
     if (location.namespaceKey === undefined) return false;
     if (!isCustom(location)) return true;
-    const isAskedFor = location.isNamed || this.#scope.isImport;
-    return !isAskedFor && readable(objectOf({ value }))?.hasReport === true;
+    if (location.isNamed || this.#scope.isImport) return false;
+    const definition = await this.#surveys.definitionOf(location.registry, location.resource);
+    return definition !== 'missing' && definition?.hasStatusSubresource === true;
   }
 
   /** Undefined for all but an object below the prefix of an API server. */
@@ -104,6 +105,7 @@ export class Controllers {
     const namespaceKey = `${registry}namespaces/${namespace}`;
     const exists = namespace !== undefined && (await this.#surveys.has(namespaceKey));
     return {
+      registry,
       resource,
       namespaceKey: exists ? namespaceKey : undefined,
       isNamed: `${this.#scope.named?.toString('latin1')}/`.startsWith(registry + resource),
