@@ -22,7 +22,8 @@ COPY ui ./ui
 ARG REVISION
 RUN KVORUM_COMMIT="${REVISION}" npm run build && npm prune --omit=dev --ignore-scripts
 # The programs start Node by its full path, so they run with any PATH or none.
-RUN sed -i 's|exec node |exec /usr/local/bin/node |g' bin/etcd bin/etcdctl bin/etcdutl bin/kvorum
+RUN sed -i -e '1s|/usr/bin/env node|/usr/local/bin/node|' \
+      -e 's|exec node |exec /usr/local/bin/node |g' bin/etcd bin/etcdctl bin/etcdutl bin/kvorum
 # What only developers and other platforms need stays behind; licences come along.
 RUN find dist node_modules -type f ! -iname 'licen[cs]e*' \
       \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '.tsbuildinfo' \) -delete \

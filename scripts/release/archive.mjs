@@ -11,10 +11,9 @@ import { OWN_ARCHITECTURE, read, tarFlags } from './release.mjs';
 
 const FOR_READERS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'LICENSE', 'docs', 'deploy'];
 
-/** A program in bin/ begins with lines for the shell. Its launcher starts Node.js the same way. */
+/** A program in bin/ may begin with lines for the shell. Its launcher starts Node.js the same way. */
 function launcherOf(name, text) {
-  const start = text
-    .match(/(?<=^':' \/\/; ).+$/gm)
+  const start = (text.match(/(?<=^':' \/\/; ).+$/gm) ?? ['exec node "$0" "$@"'])
     .join('\n')
     .replaceAll('exec node ', 'exec "$lib/node/bin/node" ')
     .replaceAll('"$0"', `"$lib/kvorum/bin/${name}"`);

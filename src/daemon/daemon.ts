@@ -198,13 +198,9 @@ let stopping = false;
  * expect. Process 1 of a container cannot end itself with a signal, so it exits. It ignores both signals until this
  * is called, so call it before a long start.
  */
-export function stopOnSignals(
-  server: Pick<RunningServer, 'stop'>,
-  logger: DaemonLogger,
-  ignored: readonly string[] = [],
-): void {
+export function stopOnSignals(server: Pick<RunningServer, 'stop'>, logger: DaemonLogger): void {
   const stop = (signal: 'SIGTERM' | 'SIGINT'): void => {
-    if (stopping || ignored.includes(signal)) return;
+    if (stopping) return;
     stopping = true;
     const name = signal === 'SIGTERM' ? 'terminated' : 'interrupt';
     logger.info('received signal; shutting down', { signal: name });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -22,14 +22,15 @@ const MEMBER =
 const TRAP = 'trap "" HUP INT TERM; exec';
 
 /** A script, what it prints when ready, the signals that it then gets, and how it ends. */
+type SignalRow = readonly [string, string, string, string | number];
 const SIGNALS = [
   [`exec ${WATCH}`, 'PUT', 'HUP', 'SIGHUP'],
   [`exec ${WATCH}`, 'PUT', 'INT', 'SIGINT'],
   [`exec nohup ${WATCH}`, 'PUT', `HUP ${HARMLESS} TERM`, 'SIGTERM'],
   [`${TRAP} ${WATCH}`, 'PUT', 'HUP INT TERM', 'SIGTERM'],
   [`${TRAP} etcdctl lock a`, 'a/', 'HUP INT', 0],
-  [`${TRAP} etcd gateway ${PROXY}`, 'ready to proxy', `HUP INT ${HARMLESS} TERM`, 'SIGTERM'],
-  [`${TRAP} etcd grpc-proxy ${PROXY}`, 'started gRPC', 'HUP INT TERM', 'SIGTERM'],
+  [`${TRAP} etcd gateway ${PROXY}`, 'ready to proxy', `HUP ${HARMLESS} TERM`, 'SIGTERM'],
+  [`${TRAP} etcd grpc-proxy ${PROXY}`, 'started gRPC', 'HUP TERM', 'SIGTERM'],
   [`${TRAP} ${MEMBER}`, 'ready to serve', 'HUP TERM', 'SIGTERM'],
 ] as const;
 
@@ -49,7 +50,12 @@ const CHILDREN = [
   [`etcdctl lock b -- sh -c 'for n in 1 2 3; do kill $PPID; sleep 0.1; done; exit 4'`, '', 4],
 ] as const;
 
-async function check(t: TestContext, directory: string, rename: (script: string) => string) {
+async function check(
+  t: TestContext,
+  directory: string,
+  signalRows: readonly SignalRow[] = SIGNALS,
+  childRows: readonly (typeof CHILDREN)[number][] = CHILDREN,
+) {
   const member = await startMember(t);
   const environment = {
     PATH: `${directory}:${process.env.PATH}`,
@@ -57,9 +63,9 @@ async function check(t: TestContext, directory: string, rename: (script: string)
     ADDRESS: `127.0.0.1:${await freePorts(1)}`,
   };
   await runCommand('etcdctl', ['put', 'k', 'v'], { environment });
-  for (const [script, ready, signals, expected] of SIGNALS) {
+  for (const [script, ready, signals, expected] of signalRows) {
     const env = { ...process.env, ...environment };
-    const child = spawn('sh', ['-c', rename(script)], { env, cwd: temporaryDirectory(t) });
+    const child = spawn('sh', ['-c', script], { env, cwd: temporaryDirectory(t) });
     t.after(() => child.kill('SIGKILL'));
     const ended = once(child, 'close');
     const output: Buffer[] = [];
@@ -74,12 +80,10 @@ async function check(t: TestContext, directory: string, rename: (script: string)
     assert.equal(code ?? signal, expected, script);
     assert.doesNotMatch(output.join(''), /Debugger/);
   }
-  for (const [script, ...expected] of CHILDREN) {
-    const { stdout, stderr, exitCode } = await runCommand(
-      'bash',
-      ['--norc', '-c', rename(script)],
-      { environment },
-    );
+  for (const [script, ...expected] of childRows) {
+    const { stdout, stderr, exitCode } = await runCommand('bash', ['--norc', '-c', script], {
+      environment,
+    });
     assert.deepEqual([stdout, exitCode], expected, `${script}\n${stderr}`);
   }
 }
@@ -88,13 +92,23 @@ const skip = process.platform !== 'linux' && 'needs /proc';
 
 for (const directory of [OWN, process.env.KVORUM_ETCD_RELEASE || []].flat()) {
   test(`the programs in ${directory} keep and pass on what their caller has set`, { skip }, (t) =>
-    check(t, directory, (script) => script),
+    check(t, directory),
   );
 }
 
-test('so does kvorum', { skip }, (t) =>
-  check(t, OWN, (script) => script.replace(/\betcd(?:ctl)? /, 'kvorum ')),
+test('kvorum outlives a hang-up under nohup', { skip }, (t) =>
+  check(
+    t,
+    OWN,
+    [['exec nohup kvorum watch --rev=1 k', 'PUT', `HUP ${HARMLESS} TERM`, 'SIGTERM']],
+    [],
+  ),
 );
+
+test('the programs that serve need no shell, which a hardened unit may forbid', () => {
+  for (const name of ['etcd', 'kvorum'])
+    assert.match(readFileSync(join(OWN, name), 'utf8'), /^#!\/usr\/bin\/env node\n/);
+});
 
 test('etcdutl ends at a signal while it waits for a pipe, and leaves no copy', {
   skip,

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../base/errors.js';
-import { ignoredByCaller, ignoreSignals } from '../../daemon/signals.js';
+import { ignoreSignals } from '../../daemon/signals.js';
 import { startThreadedCluster, type ThreadedCluster } from '../../library/cluster.js';
 import type { ThreadedMember } from '../../library/member/member.js';
 import { FREE_URL } from '../../library/settings.js';
@@ -65,7 +65,6 @@ function whenToEnd(): AbortSignal {
   ignoreSignals();
   // Not `once`: npx passes Ctrl-C on, so it arrives twice.
   for (const signal of ENDING_SIGNALS) process.on(signal, end);
-  if (ignoredByCaller()?.includes('SIGHUP')) process.off('SIGHUP', end);
   process.stdout.on('error', end);
   ending.signal.addEventListener('abort', () => {
     void delay(MAX_ENDING_MS).then(() => process.exit(EXIT.error));

@@ -2,7 +2,6 @@ import { writeSync } from 'node:fs';
 import type { Logger } from '../../base/logger.js';
 import { describeFailure, stopOnSignals, watchProcess } from '../../daemon/daemon.js';
 import { notifyReady } from '../../daemon/service-notify.js';
-import { ignoredByCaller } from '../../daemon/signals.js';
 import { systemResolver } from '../../discovery/index.js';
 import type { DiscoveredEndpoint } from '../../discovery/srv-lookup.js';
 import { createLogger, INITIAL_LOGGING } from '../../logging/log.js';
@@ -33,7 +32,7 @@ export async function runService(
   logger.info('Running: ', { args: process.argv.slice(1) });
   try {
     let proxy: RunningProxy | undefined;
-    stopOnSignals({ stop: async () => proxy?.stop() }, logger, ignoredByCaller());
+    stopOnSignals({ stop: async () => proxy?.stop() }, logger);
     proxy = await start(logger);
     await notifyReady(process.env, logger);
   } catch (error) {
