@@ -72,7 +72,7 @@ test('a service that ignores conditions is refused at the start', async (t) => {
   };
   await assert.rejects(
     startMember(t, { environment }),
-    /ended with code 1[\s\S]*--witness-url s3:\/\/bucket\/pair: .*If-Match/,
+    /ended with code 1[\s\S]*ETCD_WITNESS_URL s3:\/\/bucket\/pair: .*If-Match/,
   );
 });
 
