@@ -13,6 +13,7 @@ const FORMATS: Readonly<Record<string, number>> = {
   '0.2.0': 2,
   '0.3.0': 3,
   '0.4.0': 3,
+  '0.5.0': 3,
 };
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
