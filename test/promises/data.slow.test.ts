@@ -58,9 +58,9 @@ async function assertAnswers(member: Member, { login, answers, compacted }: Reco
 }
 
 /** Undefined if the directory is of a commit without timeline ids. */
-function storedTimelineId(dataDirectory: string): string | undefined {
+function storedTimeline(dataDirectory: string): Timeline | undefined {
   const path = join(dataDirectory, 'member/timeline');
-  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).timeline?.id : undefined;
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).timeline : undefined;
 }
 
 function timelineOf({ peerUrl }: Member): Promise<Timeline> {
@@ -197,7 +197,8 @@ for (const commit of COMMITS) {
     const recorded: Recorded = JSON.parse(readFileSync(at('answers.json'), 'utf8'));
     assert.ok(Object.keys(recorded.answers).length > 15);
     // The starts below change these files.
-    const timelineId = storedTimelineId(at('stopped'));
+    const timelineId = storedTimeline(at('stopped'))?.id;
+    const restoredHash = storedTimeline(at('pair/a'))?.restoredHash;
     const hasPurgeMark = existsSync(at('defragmented/member/backend/PURGES'));
 
     await t.test('the store of a member without its log', async (t) => {
@@ -264,10 +265,14 @@ for (const commit of COMMITS) {
         assert.deepEqual((await timelineIn(name)).ancestors, [timelineId], name);
       }
     });
-    // From 0.4.0 on, nobody yields to a restore.
-    if (commit !== 'cf445dfd') return;
-    await t.test('a member that has yielded to a restore stays stopped', (t) =>
-      assertYielded(t, at('yielded'), recorded),
-    );
+    // From 0.4.0 on, nobody yields to a restore, and a restore records a hash.
+    if (commit === 'cf445dfd') {
+      await t.test('a member that has yielded to a restore stays stopped', (t) =>
+        assertYielded(t, at('yielded'), recorded),
+      );
+    } else {
+      assert.ok(restoredHash);
+      assert.equal(storedTimeline(at('pair/a'))?.restoredHash, restoredHash);
+    }
   });
 }

@@ -5,7 +5,15 @@ import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The commits whose programs and data lie in test/data/promises. */
-export const COMMITS = ['dd3c1a7', '143cb38', 'ede32c5', '85cb015', '0a10b94b', 'cf445dfd'];
+export const COMMITS = [
+  'dd3c1a7',
+  '143cb38',
+  'ede32c5',
+  '85cb015',
+  '0a10b94b',
+  'cf445dfd',
+  'a1384cf1',
+];
 
 /** The built package under test; another checkout shows that a test is true to its commit. */
 export const packageRoot = process.env.KVORUM_TEST_PACKAGE ?? repositoryRoot;
