@@ -17,7 +17,7 @@ export const isHarmless = (signal: string): boolean => ['SIGHUP', ...IGNORED].in
 
 /**
  * What `nohup`, `trap ''` or a script's `&` has ignored. Node.js resets all signals at its start, so the shell
- * lines in bin/ pass on their /proc/self/stat. Undefined without them, and on other systems than Linux.
+ * lines in bin/etcdctl pass on their /proc/self/stat. Undefined without them, and on other systems than Linux.
  */
 export function ignoredByCaller(): string[] | undefined {
   const mask = process.env.KVORUM_CALLER_STAT?.replace(/^.*\) /s, '').split(' ')[IGNORED_FIELD];
@@ -49,5 +49,5 @@ export function ignoreSignalsAsClient(): void {
 
 /** The same for a service. Without a terminal, a hang-up asks for a reload, which must not end it. */
 export function ignoreSignals(): void {
-  ignore([...IGNORED, ...(ignoredByCaller() ?? []), ...hangUpWithoutTerminal()]);
+  ignore([...IGNORED, ...hangUpWithoutTerminal()]);
 }

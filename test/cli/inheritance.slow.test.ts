@@ -10,7 +10,9 @@ import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
+import { TerminalRun } from '../support/terminal.js';
 import { waitUntil } from '../support/wait.js';
 
 const OWN = join(repositoryRoot, 'bin');
@@ -105,28 +107,48 @@ test('kvorum outlives a hang-up under nohup', { skip }, (t) =>
   ),
 );
 
-test('the programs that serve need no shell, which a hardened unit may forbid', () => {
-  for (const name of ['etcd', 'kvorum'])
+test('only etcdctl needs a shell, which Windows lacks and a hardened unit may forbid', () => {
+  for (const name of ['etcd', 'etcdutl', 'kvorum'])
     assert.match(readFileSync(join(OWN, name), 'utf8'), /^#!\/usr\/bin\/env node\n/);
 });
 
-test('etcdutl ends at a signal while it waits for a pipe, and leaves no copy', {
-  skip,
-}, async (t) => {
-  const cwd = temporaryDirectory(t);
-  const script = `mkfifo pipe; ${TRAP} "$0" snapshot status pipe`;
-  const child = spawn('sh', ['-c', script, join(OWN, 'etcdutl')], {
-    cwd,
-    env: { ...process.env, TMPDIR: cwd },
+for (const [name, start, ignored] of [
+  ['etcdctl', TRAP, ['SIGHUP', 'SIGINT']],
+  ['etcdutl', 'exec nohup', ['SIGHUP']],
+] as const) {
+  test(`${name} ends at a signal while it waits for a pipe, and leaves no copy`, {
+    skip,
+  }, async (t) => {
+    const cwd = temporaryDirectory(t);
+    const script = `mkfifo pipe; ${start} "$0" snapshot status pipe`;
+    const child = spawn('sh', ['-c', script, join(OWN, name)], {
+      cwd,
+      env: { ...process.env, TMPDIR: cwd },
+    });
+    t.after(() => child.kill('SIGKILL'));
+    await waitUntil(
+      () => 'a temporary directory',
+      async () => readdirSync(cwd).length > 1,
+    );
+    const writer = await open(join(cwd, 'pipe'), 'w');
+    t.after(() => writer.close());
+    for (const signal of [...ignored, 'SIGTERM'] as const) child.kill(signal);
+    assert.deepEqual(await once(child, 'exit'), [null, 'SIGTERM']);
+    assert.deepEqual(readdirSync(cwd), ['pipe']);
   });
-  t.after(() => child.kill('SIGKILL'));
-  await waitUntil(
-    () => 'a temporary directory',
-    async () => readdirSync(cwd).length > 1,
-  );
+}
+
+test('etcdutl under nohup finishes its work after its terminal has closed', { skip }, async (t) => {
+  if (requireProgram(t, 'script') === undefined) return;
+  const cwd = temporaryDirectory(t);
+  const { clientUrl } = await startMember(t);
+  const file = join(cwd, 'saved.db');
+  await runCommand(join(OWN, 'etcdctl'), ['snapshot', 'save', file, `--endpoints=${clientUrl}`]);
+  await runCommand('mkfifo', [join(cwd, 'pipe')]);
+  const line = `exec nohup "${OWN}/etcdutl" snapshot status pipe -w json`;
+  const terminal = new TerminalRun(t, line, { cwd });
   const writer = await open(join(cwd, 'pipe'), 'w');
-  t.after(() => writer.close());
-  for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) child.kill(signal);
-  assert.deepEqual(await once(child, 'exit'), [null, 'SIGTERM']);
-  assert.deepEqual(readdirSync(cwd), ['pipe']);
+  await terminal.close();
+  await writer.writeFile(readFileSync(file)).finally(() => writer.close());
+  await waitUntil('the status', () => readFileSync(join(cwd, 'nohup.out')).includes('"totalKey"'));
 });
