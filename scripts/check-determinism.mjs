@@ -38,6 +38,8 @@ const ALLOWED = {
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
   'base/cgroups.ts': ['disk'],
+  // For the temporary directories of the library and of commands.
+  'base/remove-at-exit.ts': ['disk', 'threads'],
   // It only parses addresses.
   'base/go/proxy.ts': ['network'],
   // Only affects the positions of keys in a hash table, which are not observable.

@@ -1,15 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-
-/** Retry: a server that is stopping may still create a file while its directory is removed. */
-const REMOVAL = { recursive: true, force: true, maxRetries: 5, retryDelay: 20 } as const;
+import { REMOVAL, removeAtExit } from '../base/remove-at-exit.js';
 
 const directories = new Set<string>();
 
 const removeAll = (): void => {
-  for (const directory of directories) rmSync(directory, REMOVAL);
+  for (const directory of directories) removeAtExit(directory);
 };
 
 /** Creates an empty directory for a server. It is deleted at the latest when the process exits. */

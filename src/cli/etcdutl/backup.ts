@@ -17,6 +17,7 @@ import {
   writeLineage,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { REMOVAL, removeAtExit } from '../../base/remove-at-exit.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, rehearseRestore, restoreBackup } from '../../recovery/backup/index.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
@@ -323,10 +324,9 @@ async function rehearse(
       'kvorum-rehearsal-',
       '--temp-dir',
     );
-    const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
     // The directory has the whole store, without encryption.
     const stopListening = terminal.onInterrupt?.(() => {
-      remove();
+      removeAtExit(dataDir);
       process.exit(EXIT.interrupted);
     });
     try {
@@ -344,7 +344,7 @@ async function rehearse(
       );
     } finally {
       stopListening?.();
-      remove();
+      rmSync(dataDir, REMOVAL);
     }
   }
 }

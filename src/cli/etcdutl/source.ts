@@ -20,6 +20,7 @@ import {
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { escapeInvisible } from '../../base/invisible.js';
+import { REMOVAL, removeAtExit } from '../../base/remove-at-exit.js';
 import { shellLine } from '../../base/shell-line.js';
 import { reasonOf } from '../../base/system-errors.js';
 import { ignoredByCaller } from '../../daemon/signals.js';
@@ -141,7 +142,7 @@ export async function withTemporaryDirectory<T>(
   work: (directory: string) => Promise<T>,
 ): Promise<T> {
   const directory = await makeTemporaryDirectory(parent, 'kvorum-source-');
-  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  const remove = (): void => removeAtExit(directory);
   const exit = (signal: NodeJS.Signals = 'SIGTERM'): void => {
     if (ignoredByCaller()?.includes(signal)) return;
     remove();
@@ -158,6 +159,6 @@ export async function withTemporaryDirectory<T>(
   } finally {
     stopListening?.();
     process.off('exit', remove).off('SIGHUP', exit);
-    remove();
+    rmSync(directory, REMOVAL);
   }
 }
