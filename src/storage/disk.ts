@@ -81,6 +81,8 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second path, which stays when the first one is removed. */
   link(from: string, to: string): Promise<void>;
+  /** As on Windows: while LevelDB has a file open, none of its paths may be removable. */
+  readonly keepsOpenFiles?: boolean;
   /** Removes one file. */
   remove(path: string): Promise<void>;
   /** Removes a file, or a directory with its content; no error if it does not exist. */
@@ -310,6 +312,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
   },
   rename,
   link,
+  keepsOpenFiles: platform === 'win32',
   remove: unlink,
   async removeTree(path) {
     await rm(path, { recursive: true, force: true });

@@ -111,7 +111,8 @@ export class HeldLogs {
   async #wereRead(): Promise<boolean> {
     try {
       const bytes = await readWholeFile(this.#disk, this.#pathOf('LOG'), MAX_REPORT_BYTES);
-      const report = Buffer.from(bytes).toString('latin1');
+      // On Windows, its lines end with CR LF.
+      const report = Buffer.from(bytes).toString('latin1').replaceAll('\r', '');
       const isComplete = !/ignoring error/i.test(report);
       return isComplete && this.#logs.every((log) => report.includes(`log #${log.number}\n`));
     } catch {

@@ -49,7 +49,10 @@ export async function logSizeBytes(disk: Disk, path: string): Promise<number> {
   return sizeBytes;
 }
 
-/** Makes all data in the logs durable. */
+/**
+ * Makes all data in the logs durable, and on macOS that in the tables too. There, LevelDB's own fsync leaves data in the
+ * drive's cache, and Node's flushes the whole drive (F_FULLFSYNC). So the directory is synced last, and always.
+ */
 export async function syncLogs(disk: Disk, path: string): Promise<void> {
   for (const { name } of await listLogs(disk, path)) {
     try {
