@@ -101,7 +101,9 @@ async function openWithLogs(
     // LevelDB has created its files, but a power failure could still bring back an earlier `CURRENT`.
     if (isNew) await disk.syncDirectory(options.path);
     if (await logs.complete(store)) {
-      logger.warn("backend: the last records were written again from LevelDB's logs");
+      // Without a `LOG`, that was only a precaution. On Windows, LevelDB writes none if the path is not ASCII.
+      const level = (await disk.exists(join(options.path, 'LOG'))) ? 'warn' : 'info';
+      logger[level]("backend: the last records were written again from LevelDB's logs");
       await moveToTables(store, manifest);
     }
     if (split.length > 0) {

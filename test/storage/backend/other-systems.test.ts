@@ -42,6 +42,20 @@ test("a start finds its logs read when LevelDB's LOG has CR LF", async (t) => {
   assert.deepEqual(warnings, []);
 });
 
+test('a start without that LOG, as in C:\\Users\\José, keeps all records and does not warn', async (t) => {
+  const hidden = (path: string) => (basename(path) === 'LOG' ? `${path}-absent` : path);
+  const { backend, open, warnings } = await storeOn(t, {
+    ...nodeDisk,
+    open: (path, mode, options) => nodeDisk.open(hidden(path), mode, options),
+    exists: (path) => nodeDisk.exists(hidden(path)),
+  });
+  await backend.close();
+  const reopened = await open();
+  assert.equal(reopened.consistentIndex, 1);
+  assert.equal(await findInconsistency(reopened), undefined);
+  assert.deepEqual(warnings, []);
+});
+
 test('on Windows, a snapshot makes no links to tables, since they could not be removed', async (t) => {
   const { path, backend } = await storeOn(t, diskOf('win32'));
   const frozen = await backend.freeze();
