@@ -71,3 +71,24 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci && npm test
+
+  # Never run so far, so a failure here blocks nothing. After a first pass, remove `continue-on-error`, and
+  # correct "Platforms" in docs/reference.md.
+  laptops:
+    name: ${{ matrix.system }} (never run)
+    runs-on: ${{ matrix.system }}
+    continue-on-error: true
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      - run: npm ci
+      - run: npm test
