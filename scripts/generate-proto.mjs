@@ -4,7 +4,7 @@
 // Why not the static code of protobufjs: it has no bigint, so 64-bit ids become Long objects; and it
 // cannot saturate a client's MaxInt64 in a field that we keep as a number.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import protobuf from 'protobufjs';
 
@@ -13,12 +13,12 @@ const protoDirectory = join(top, 'proto');
 const outDirectory = join(top, 'src/proto/generated');
 
 const files = readdirSync(protoDirectory, { recursive: true })
-  .map(String)
+  .map((name) => name.replaceAll(sep, '/'))
   .filter((name) => name.endsWith('.proto'))
   .sort();
 const root = new protobuf.Root();
 root.resolvePath = (_origin, target) =>
-  target.startsWith('/') ? target : join(protoDirectory, target);
+  resolve(protoDirectory, target);
 root.loadSync(
   files.map((name) => join(protoDirectory, name)),
   { keepCase: true },
