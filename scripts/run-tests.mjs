@@ -158,10 +158,10 @@ const repeatsOverGrpcJs = () =>
   }));
 
 /** Turns a skip that is not allowed into a failure. */
-function judge({ file, name }, result) {
+function judge({ name }, result) {
   if (result.outcome !== 'skipped') return result;
   const isListed = ALLOWED_SKIPS.some(
-    (allowed) => file.includes(allowed.file) && result.text.includes(allowed.notice),
+    (allowed) => name.includes(allowed.file) && result.text.includes(allowed.notice),
   );
   if (tierOf(name) !== 'fast' && (isListed || !isCi)) return result;
   return { ...result, outcome: 'failed', text: `It may not be skipped: ${result.text}` };

@@ -32,6 +32,7 @@ const MIN_FREE_GIB = 4;
 /** Why the tests cannot use `MEMORY`; undefined if they can. */
 export function whyNotInMemory() {
   if (process.env.KVORUM_TEST_ON_DISK === '1') return 'KVORUM_TEST_ON_DISK is set';
+  if (process.platform !== 'linux') return `only Linux has ${MEMORY}`;
   let directory;
   try {
     removeLeftovers();

@@ -1,9 +1,9 @@
 // The runner knows dist/test/mvcc/watch.slow.test.js by the name mvcc/watch.slow.
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 
 export const TESTS = join('dist', 'test');
 
-export const nameOf = (file) => relative(TESTS, file).replace(/\.test\.js$/, '');
+export const nameOf = (file) => relative(TESTS, file).replaceAll(sep, '/').replace(/\.test\.js$/, '');
 
 export const tierOf = (name) => /\.(slow|full)$/.exec(name)?.[1] ?? 'fast';
 

@@ -1,4 +1,5 @@
 // Runs one test file in a process group of its own, so that nothing that it starts outlives it.
+// Windows has no such groups. There, Node.js ends the children of a process with it, unless they are detached.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { END } from './reporter.mjs';
 
 /** So many of its last lines explain the failure of a whole file. */
 const LAST_LINES = 25;
+const isWindows = process.platform === 'win32';
 
 const directory = mkdtempSync(join(tmpdir(), 'kvorum-tests-'));
 const running = new Set();
@@ -27,9 +29,10 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 
 function killGroup(child) {
   try {
-    process.kill(-child.pid, 'SIGKILL');
+    if (isWindows) child.kill('SIGKILL');
+    else process.kill(-child.pid, 'SIGKILL');
   } catch {
-    // The group is empty, or the system has no groups.
+    // The group is empty.
     child.kill('SIGKILL');
   }
 }
@@ -51,9 +54,10 @@ export async function runFile(file, { environment, limitSeconds, isInMemory, cou
   const startMs = performance.now();
   const log = openSync(outputPath, 'a');
   const child = spawn(process.execPath, [...process.execArgv, ...reporters, resolve(file)], {
-    env: { ...process.env, TMPDIR, ...environment },
+    env: { ...process.env, TMPDIR, ...(isWindows && { TEMP: TMPDIR, TMP: TMPDIR }), ...environment },
     stdio: ['ignore', log, log],
-    detached: true,
+    // On Windows, each child of a detached process would open a console window.
+    detached: !isWindows,
   });
   closeSync(log);
   let trouble = await waitForEnd(child, limitSeconds);
