@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type Config, loadConfig } from '../../src/config/index.js';
+import type { Config } from '../../src/config/index.js';
 import { Sandbox } from '../../src/daemon/sandbox.js';
 import { readKeyPair } from '../../src/transport/index.js';
+import { loadForFirstStart } from '../config/first-start.js';
 import { temporaryDirectory } from '../support/directories.js';
 
 const MOUNTS = `
@@ -17,7 +18,7 @@ const MOUNTS = `
 const sandbox = new Sandbox(MOUNTS, '0::/system.slice/store.service\n');
 
 async function configWith(flag: string): Promise<Config> {
-  const request = await loadConfig(['--data-dir=/var/lib/etcd/default', flag], {});
+  const request = await loadForFirstStart(['--data-dir=/var/lib/etcd/default', flag], {});
   assert.ok(request.action === 'start');
   return request.config;
 }
@@ -79,5 +80,8 @@ test('a certificate or a configuration file that the sandbox hides gets advice',
     '';
   const path = '/home/kvorum-no-such-user/file';
   assert.match(await adviceOf(() => readKeyPair(path, path)), /ProtectHome/);
-  assert.match(await adviceOf(() => loadConfig([`--config-file=${path}`], {})), /ProtectHome/);
+  assert.match(
+    await adviceOf(() => loadForFirstStart([`--config-file=${path}`], {})),
+    /ProtectHome/,
+  );
 });

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { loadConfig, verifyBootstrap } from '../../src/config/index.js';
+import { verifyBootstrap } from '../../src/config/index.js';
+import { loadForFirstStart } from './first-start.js';
 
 async function verify(argv: readonly string[]) {
-  const request = await loadConfig(argv, {});
+  const request = await loadForFirstStart(argv, {});
   if (request.action !== 'start') throw new Error('no configuration');
   return verifyBootstrap(request.config);
 }

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { loadConfig } from '../../src/config/index.js';
+import { loadForFirstStart } from './first-start.js';
 
 const URL = '--initial-restore-url=file:///backups';
 
 async function configOf(...argv: readonly string[]) {
-  const request = await loadConfig(argv, {});
+  const request = await loadForFirstStart(argv, {});
   return request.action === 'start' ? request.config : assert.fail('no configuration');
 }
 

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { namingVariables, variableName } from '../../src/config/environment.js';
-import { type Environment, FLAG_NAMES, loadConfig, StartError } from '../../src/config/index.js';
+import { type Environment, FLAG_NAMES, StartError } from '../../src/config/index.js';
 import { LEGACY_NAMES } from '../../src/config/legacy-flags.js';
 import { isUnknownToEtcd } from '../../src/config/own-variables.js';
+import { loadForFirstStart } from './first-start.js';
 
 /** The configuration and the warnings, or else the fields of the last line. */
 async function load(variables: Environment, ...argv: string[]) {
   try {
-    const request = await loadConfig(argv, variables);
+    const request = await loadForFirstStart(argv, variables);
     assert.ok(request.action === 'start');
     return {
       config: request.config,

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { openStorage } from '../../src/backup/index.js';
 import { splitAddresses } from '../../src/base/go/endpoint.js';
-import { loadConfig } from '../../src/config/index.js';
 import { adviceFor } from '../../src/daemon/advice.js';
+import { loadForFirstStart } from './first-start.js';
 
 async function startOf(argv: readonly string[], environment = {}) {
-  const request = await loadConfig(argv, environment);
+  const request = await loadForFirstStart(argv, environment);
   return request.action === 'start' ? request : assert.fail('no configuration');
 }
 

@@ -7,6 +7,7 @@ import { readKey } from '../../src/backup/index.js';
 import { checkEnvironment } from '../../src/cli/etcdctl/environment.js';
 import { loadConfig } from '../../src/config/index.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { loadForFirstStart } from './first-start.js';
 
 const KEY = 'c0ffee00'.repeat(8);
 
@@ -31,7 +32,7 @@ test('the variables of other images get a warning that names the flag, and no va
     { KVORUM_ROOT_PASSWORD: 'sesame' },
     { ALLOW_NONE_AUTHENTICATION: 'no' },
   ]) {
-    const request = await loadConfig([], environment);
+    const request = await loadForFirstStart([], environment);
     const notices = JSON.stringify(request.action === 'start' && request.notices);
     assert.match(notices, /--initial-root-password-file/);
     assert.doesNotMatch(notices, /sesame/);
@@ -40,7 +41,7 @@ test('the variables of other images get a warning that names the flag, and no va
 
 test('a bootstrap with authentication enabled cannot have its log elsewhere', async () => {
   await assert.rejects(
-    loadConfig(['--initial-root-password-file=/a', '--wal-dir=/b'], {}),
+    loadForFirstStart(['--initial-root-password-file=/a', '--wal-dir=/b'], {}),
     /cannot be combined/,
   );
 });
@@ -65,7 +66,7 @@ test('a configuration file does not drop the password in silence', async () => {
 });
 
 test('a secret in the wrong variable is not logged, and the right one is named', async () => {
-  const request = await loadConfig([], {
+  const request = await loadForFirstStart([], {
     ETCD_BACKUP_ENCRYPTION_KEY: KEY,
     ETCD_DISCOVERY_PASSWORD_FILE: '/p',
     ETCD_PEER_KEY_FILE: `-----BEGIN PRIVATE KEY-----${KEY}`,

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
-import { loadConfig } from '../../src/config/index.js';
 import { openWitness } from '../../src/embed/witness.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { loadForFirstStart } from './first-start.js';
 
 async function urlOf(argv: readonly string[], variables: Record<string, string> = {}) {
-  const request = await loadConfig(argv, variables);
+  const request = await loadForFirstStart(argv, variables);
   return request.action === 'start' ? request.config.witnessUrl : assert.fail('no configuration');
 }
 

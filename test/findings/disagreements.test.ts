@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loadConfig } from '../../src/config/index.js';
 import { sharedSettingsOf } from '../../src/embed/shared-settings.js';
 import { CATALOG, isNotice } from '../../src/findings/catalog.js';
 import { clockDifferences } from '../../src/findings/clocks.js';
 import { settingDifferences } from '../../src/findings/settings.js';
+import { loadForFirstStart } from '../config/first-start.js';
 
 async function settingsOf(flags: string) {
-  const request = await loadConfig(flags.split(' ').filter(Boolean), {});
+  const request = await loadForFirstStart(flags.split(' ').filter(Boolean), {});
   assert.ok(request.action === 'start');
   return sharedSettingsOf(request.config);
 }
