@@ -6,6 +6,7 @@ import { createServer } from 'node:http2';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { socketPathFor } from './local-socket.mjs';
 
 const { compile, evaluate, keepCompiled } = createRequire(import.meta.url)('../bin/bundled.cjs');
 
@@ -40,7 +41,7 @@ const USUAL_COMMANDS = [
 /** gRPC's frame of an empty message. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
 
-/** A server that answers every call with an empty message, on a socket of the file system. */
+/** A server that answers every call with an empty message, on a local socket. */
 async function startAnswering(path) {
   const server = createServer();
   server.on('stream', (stream) => {
@@ -60,14 +61,14 @@ async function warmClient() {
   const script = compile('etcdctl');
   const { runEtcdctl } = evaluate(script);
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
-  const socket = join(directory, 'socket');
+  const socket = socketPathFor(directory);
   process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
   const server = await startAnswering(socket);
   const terminal = {
     stdin: [],
     write() {},
     writeError() {},
-    environment: { ETCDCTL_ENDPOINTS: `unix:${socket}` },
+    environment: { ETCDCTL_ENDPOINTS: `unix://${socket}` },
     showsProgress: false,
     onInterrupt: () => () => {},
   };
