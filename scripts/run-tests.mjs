@@ -10,6 +10,7 @@
 //   --record                 stores what the files cost, by which later runs choose and order them
 //
 // A skip fails the fast tier. With CI set it fails every run, unless test/allowed-skips.json has it.
+// Windows and macOS may also skip what they lack (test/support/platforms.ts).
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { availableParallelism, devNull } from 'node:os';
 import { join } from 'node:path';
@@ -159,7 +160,7 @@ const repeatsOverGrpcJs = () =>
 
 /** Turns a skip that is not allowed into a failure. */
 function judge({ name }, result) {
-  if (result.outcome !== 'skipped') return result;
+  if (result.outcome !== 'skipped' || isExcused(result.text)) return result;
   const isListed = ALLOWED_SKIPS.some(
     (allowed) => name.includes(allowed.file) && result.text.includes(allowed.notice),
   );
@@ -194,6 +195,7 @@ if (flags.list) {
 }
 // Only now, so that a missing build has been reported above.
 await import('../dist/test/support/clear-variables.js');
+const { isExcused } = await import('../dist/test/support/platforms.js');
 console.log(`Test files: ${jobs.length}, on Node.js ${process.version}`);
 if (notInMemory !== undefined) console.log(`All test directories are on disk: ${notInMemory}`);
 const elapsedSeconds = () => (performance.now() - startMs) / 1000;

@@ -1,9 +1,11 @@
 /** The runner's schedule, and that its tables and test/README.md agree with the tree. */
+
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { isExcused, withSlashes } from './platforms.js';
 import { repositoryRoot } from './repository.js';
 import { turns } from './wait.js';
 
@@ -11,7 +13,7 @@ const load = (name: string) =>
   import(pathToFileURL(join(repositoryRoot, 'scripts', 'tests', `${name}.mjs`)).href);
 const { AREAS, CORE, areasOf } = await load('areas');
 const { ON_DISK } = await load('directories');
-const { isAmong } = await load('names');
+const { isAmong, nameOf } = await load('names');
 const { runAll } = await load('schedule');
 
 const directoriesIn = (path: string): string[] =>
@@ -21,7 +23,7 @@ const directoriesIn = (path: string): string[] =>
 
 const SLOW = readdirSync(join(repositoryRoot, 'test'), { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith('.slow.test.ts'))
-  .map((path) => path.replace('.test.ts', ''));
+  .map((path) => withSlashes(path).replace('.test.ts', ''));
 
 test('each pattern of the tables has a slow test', () => {
   const patterns = [CORE, ON_DISK, ...Object.values(AREAS)].flat();
@@ -46,6 +48,18 @@ test('test/README.md has one line for each directory', () => {
   const text = readFileSync(join(repositoryRoot, 'test', 'README.md'), 'utf8');
   const listed = [...text.matchAll(/^\| `([\w-]+)\/` \|/gm)].map(([, name]) => name);
   assert.deepEqual(listed.sort(), directoriesIn('test').sort());
+});
+
+test('a file has the same name on every platform', () => {
+  assert.equal(nameOf(join('dist', 'test', 'mvcc', 'watch.slow.test.js')), 'mvcc/watch.slow');
+});
+
+test('a platform may skip only what it lacks, and Linux nothing', () => {
+  const excused = (notice: string) =>
+    (['linux', 'darwin', 'win32'] as const).filter((platform) => isExcused(notice, platform));
+  assert.deepEqual(excused('needs Linux: /proc'), ['darwin', 'win32']);
+  assert.deepEqual(excused('needs POSIX: sh'), ['win32']);
+  assert.deepEqual(excused('needs openssl'), []);
 });
 
 /** What ran at each moment at which a job began. A job is a name, and the number of its members. */
