@@ -46,12 +46,18 @@ function dialersFor(address: string): DirectFirstDialer[] {
     .map((options) => new DirectFirstDialer(options, dependencies));
 }
 
+/** Linux has sockets without a file. On Windows, Node.js listens only on named pipes. */
+const SOCKET_PREFIXES: Partial<Record<NodeJS.Platform, string>> = {
+  linux: '\0',
+  win32: '\\\\.\\pipe\\',
+};
+
 /**
  * grpc-js takes no dialer, but its credentials may replace a socket that it has opened. So it opens one to a Unix socket
- * of this process, which carries no data. On Linux that needs no file.
+ * of this process, which carries no data.
  */
 class OwnSocketCredentials extends ChannelCredentials {
-  readonly path = `${process.platform === 'linux' ? '\0' : '/tmp/'}kvorum-${randomUUID()}`;
+  readonly path = `${SOCKET_PREFIXES[process.platform] ?? '/tmp/'}kvorum-${randomUUID()}`;
   readonly #dialers: readonly DirectFirstDialer[];
   readonly #inner: ChannelCredentials;
   readonly #listener = createServer((socket) => socket.destroy()).on('error', () => {});
