@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isOfThisBuild } from '../base/version.js';
 
@@ -20,7 +21,7 @@ export class BundledFiles {
   urlOf(scriptUrl: string, line: number): string {
     // V8 identifies scripts by path or URL, depending on the type of profile.
     const path = scriptUrl.startsWith('file:') ? fileURLToPath(scriptUrl) : scriptUrl;
-    const root = BUNDLE.exec(path)?.[1];
+    const root = BUNDLE.exec(path.replaceAll(sep, '/'))?.[1];
     if (root === undefined) return scriptUrl;
     const parts = this.#parts.get(scriptUrl) ?? readParts(path, root);
     this.#parts.set(scriptUrl, parts);

@@ -4,6 +4,9 @@ import { join } from 'node:path';
 import { writeHeapSnapshot } from 'node:v8';
 import type { Clock } from '../base/clock.js';
 
+/** Whether a deleted file can be opened anew. Windows has no /dev/fd. */
+const REOPENS_DELETED = process.platform !== 'win32';
+
 /** A CPU profile in the format of Chrome's developer tools (`.cpuprofile`). */
 export type CpuProfile = InspectorProfiler.Profile;
 /**
@@ -113,12 +116,13 @@ export class Profiler {
       try {
         // Delete the open file at once, so that nothing remains if the process ends. Running out of memory is
         // likely here.
-        await unlink(path);
+        if (REOPENS_DELETED) await unlink(path);
         const startMs = this.#clock.nowMs();
-        writeHeapSnapshot(`/dev/fd/${file.fd}`);
+        writeHeapSnapshot(REOPENS_DELETED ? `/dev/fd/${file.fd}` : path);
         await use(file, this.#clock.nowMs() - startMs);
       } finally {
         await file.close();
+        if (!REOPENS_DELETED) await unlink(path);
       }
     });
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { Profile } from 'pprof-format';
 import { cpuToPprof, heapToPprof } from '../../src/profiling/pprof.js';
 
@@ -7,7 +8,7 @@ const frame = (functionName: string, url = '', lineNumber = 0) => ({
   ...{ functionName, url, lineNumber },
   ...{ scriptId: '1', columnNumber: 0 },
 });
-const OWN_FILE = 'file:///opt/kvorum/dist/src/mvcc/store.js';
+const OWN_FILE = pathToFileURL('/opt/kvorum/dist/src/mvcc/store.js').href;
 
 /** A line for each sample: its stack, the innermost function first, and its values. */
 function linesOf(bytes: Uint8Array): string[] {
