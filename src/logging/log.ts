@@ -60,6 +60,9 @@ export function openOutput(
   onFailure: (reason: string) => void = () => {},
   permissions = 0o644,
 ): Destination {
+  // This name turns the log off on Windows too, which has no such file.
+  if (output === '/dev/null' && process.platform === 'win32')
+    return { write() {}, async close() {} };
   const descriptor = STANDARD_DESCRIPTORS[output];
   // Opening the file here reports errors at once; the stream opens it later and would report them late.
   if (descriptor === undefined) closeSync(openSync(output, OPENING, permissions));

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import type { LoggingConfig } from '../../src/config/index.js';
-import { createLogger, formatTimestamp } from '../../src/logging/log.js';
+import { createLogger, formatTimestamp, openOutput } from '../../src/logging/log.js';
 
 /** Logs to a file, and reads it after the logger was closed. */
 async function logged(
@@ -30,6 +30,12 @@ test('a line is JSON: level, ts, caller, msg, then the fields', async (t) => {
     text,
     /^\{"level":"info","ts":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(?:Z|[+-]\d{4})","caller":"test\/log","msg":"hello","number":1,"id":18446744073709551615,"list":\["a"\],"msgs":true\}\n$/,
   );
+});
+
+test('the output /dev/null takes lines on every platform', async () => {
+  const output = openOutput('/dev/null', undefined, assert.fail);
+  output.write('line\n');
+  await output.close();
 });
 
 test('levels below the chosen one are left out, children name their room', async (t) => {
