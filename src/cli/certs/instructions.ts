@@ -1,6 +1,6 @@
 /** The commands that use new certificates. */
 import { isIP, isIPv6 } from 'node:net';
-import { join, resolve } from 'node:path';
+import { join, resolve, sep } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
 import { filesOf } from './files.js';
 import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
@@ -66,8 +66,12 @@ const IF_IT_RUNS =
 const IF_NONE_RAN =
   'If no member has run yet, run this command again: it then prints how to create the cluster.\n';
 
+/** Windows takes slashes too, and the member that gets these paths may run on Linux. */
+const portableLine = (...words: readonly string[]): string =>
+  shellLine(...words.map((word) => word.replaceAll(sep, '/')));
+
 const forRenewed = (certFile: string): string =>
-  `Copy ${shellLine(certFile)} to its member, which needs no restart. To move members, see "New addresses" in docs/cluster.md.\n`;
+  `Copy ${portableLine(certFile)} to its member, which needs no restart. To move members, see "New addresses" in docs/cluster.md.\n`;
 
 const isLoopback = (host: string): boolean => /^(?:localhost|::1|127\.[\d.]+)$/.test(host);
 
@@ -118,9 +122,9 @@ function forMember(
     [`--peer-trusted-ca-file=${caFile}`, '--peer-client-cert-auth'],
     [`--peer-cert-allowed-cn=${MEMBER_COMMON_NAME}`, '--auto-compaction-retention=24h'],
   ];
-  const copy = `Copy ${shellLine(join(directory, name))} to the same path on ${host}`;
+  const copy = `Copy ${portableLine(join(directory, name))} to the same path on ${host}`;
   const start = (lines: readonly string[][]): string =>
-    `  ${program} ${lines.map((words) => shellLine(...words)).join(' \\\n    ')}\n`;
+    `  ${program} ${lines.map((words) => portableLine(...words)).join(' \\\n    ')}\n`;
   if (cluster.length > 0) {
     const identity = [
       [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrlOf(place)}`],

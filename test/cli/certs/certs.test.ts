@@ -10,12 +10,14 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'node:test';
+import { shellLine } from '../../../src/base/shell-line.js';
 import { endOf, hostsOf } from '../../../src/cli/certs/ca.js';
 import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { checkIssued, readKeyPair } from '../../../src/transport/index.js';
 import { recipeIn } from '../../docs/recipes.js';
+import { needsPosix } from '../../support/platforms.js';
 import { Certs, printedCommands } from './run.js';
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -43,21 +45,25 @@ function planAt(certs: Certs, daysAgo: number): CertificatePlan {
   return plan;
 }
 
-test('each member and client gets a directory, and only the owner can read keys, whatever the umask', async (t) => {
-  for (const umask of [0o000, 0o077]) {
-    const certs = new Certs(t, 'etc/etcd/certs');
-    const before = process.umask(umask);
-    await certs.run('create m1=10.0.0.1 --client root').finally(() => process.umask(before));
-    const modes = ['.', 'm1', ...Object.keys(certs.contents())].map(
-      (name) => `${(statSync(certs.path(name)).mode & 0o777).toString(8)} ${name}`,
-    );
-    assert.deepEqual(modes, [
-      ...['700 .', '700 m1', '644 .gitignore', '644 ca.crt', '600 ca.key'],
-      ...['644 m1/ca.crt', '644 m1/tls.crt', '600 m1/tls.key'],
-      ...['644 root/ca.crt', '644 root/tls.crt', '600 root/tls.key'],
-    ]);
-  }
-});
+test(
+  'each member and client gets a directory, and only the owner can read keys, whatever the umask',
+  needsPosix('file modes'),
+  async (t) => {
+    for (const umask of [0o000, 0o077]) {
+      const certs = new Certs(t, 'etc/etcd/certs');
+      const before = process.umask(umask);
+      await certs.run('create m1=10.0.0.1 --client root').finally(() => process.umask(before));
+      const modes = ['.', 'm1', ...Object.keys(certs.contents())].map(
+        (name) => `${(statSync(certs.path(name)).mode & 0o777).toString(8)} ${name}`,
+      );
+      assert.deepEqual(modes, [
+        ...['700 .', '700 m1', '644 .gitignore', '644 ca.crt', '600 ca.key'],
+        ...['644 m1/ca.crt', '644 m1/tls.crt', '600 m1/tls.key'],
+        ...['644 root/ca.crt', '644 root/tls.crt', '600 root/tls.key'],
+      ]);
+    }
+  },
+);
 
 test('members serve and dial, clients only dial, also where the clock is 14 hours behind', async (t) => {
   const certs = new Certs(t);
@@ -114,8 +120,11 @@ test('a value of --initial-cluster names the members and their ports', async (t)
 test('the recipe for three machines has the command that is printed', async (t) => {
   const steps = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
   const certs = new Certs(t);
-  const output = await certs.run(steps.create.replace('kvorum certs ', ''));
-  const [printed] = printedCommands(output.replaceAll(certs.directory, 'certs'));
+  const before = process.cwd();
+  process.chdir(dirname(certs.directory));
+  certs.directory = 'certs';
+  const line = steps.create.replace('kvorum certs ', '');
+  const [printed] = printedCommands(await certs.run(line).finally(() => process.chdir(before)));
   assert.equal(steps.start.replace(/ \\\n {2}--data-dir.*$/, ''), printed);
 });
 
@@ -183,7 +192,7 @@ test('a line that has grown or changed creates no second cluster', async (t) => 
   );
   for (const line of ['m3=10.0.0.4', 'm1=10.1.0.1 m2=10.1.0.2 m3=10.1.0.3']) {
     const moved = await certs.run(`create ${line}`);
-    assert.match(moved, /m3\/tls.crt to its member/);
+    assert.match(moved, /m3\/tls.crt'? to its member/);
     assert.deepEqual(printedCommands(moved), []);
   }
 });
@@ -238,7 +247,8 @@ test('certificates end with their CA, which can be renewed so that old and new f
   assert.equal(daysLeft(certs, 'm1/tls.crt'), 10);
   const [oldCa, oldLeaf] = [certs.certificate('ca.crt'), certs.certificate('m1/tls.crt')];
   const keys = certs.contents(KEYS);
-  await certs.run(advice);
+  assert.equal(advice, shellLine('renew', '--ca', `--dir=${certs.directory}`));
+  await certs.run('renew --ca');
   assert.deepEqual([daysLeft(certs, 'm1/ca.crt'), daysLeft(certs, 'm1/tls.crt')], [3650, 365]);
   checkIssued(oldLeaf, certs.certificate('ca.crt'), 'server', Date.now());
   checkIssued(certs.certificate('m1/tls.crt'), oldCa, 'server', Date.now());

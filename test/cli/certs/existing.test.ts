@@ -1,10 +1,12 @@
 /** `kvorum certs` in a directory that has something already, and with input as people type it. */
+
 import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import {
   appendFileSync,
   cpSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -17,6 +19,7 @@ import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { type CertificateRequest, signCertificate } from '../../../src/transport/index.js';
+import { NEEDS_SYMLINKS } from '../../support/platforms.js';
 import { Certs } from './run.js';
 
 const DAY_MS = 86_400_000;
@@ -110,12 +113,12 @@ for (const tool of ['kubeadm', 'cfssl'] as const) {
   test(`the CA of ${tool} signs, and its files stay`, async (t) => {
     const certs = await layoutOf(t, tool);
     const before = certs.contents();
-    await certs.refuses('renew', /another tool has made is not renewed: \S+server\./);
+    await certs.refuses('renew', /another tool has made is not renewed: .+server\./);
     assert.match(
       await warningsOf(certs, 'create m1=a'),
-      /^Warning: this CA has servers already: \S+server\.[^\n]*\n$/,
+      /^Warning: this CA has servers already: .+server\.[^\n]*\n$/,
     );
-    assert.match(await warningsOf(certs, 'renew'), /^Warning: .* not renewed: \S+server\.\w+\n$/);
+    assert.match(await warningsOf(certs, 'renew'), /^Warning: .* not renewed: .+server\.\w+\n$/);
     await certs.refuses('renew server', /server\.\w+ was made by another tool/);
     assert.deepEqual(certs.contents(/^(?!m1)/), before);
     assert.ok(
@@ -129,25 +132,30 @@ for (const tool of ['kubeadm', 'cfssl'] as const) {
     const [outer, inner] = [new Certs(t), await layoutOf(t, tool)];
     await outer.run('create --client root');
     cpSync(inner.directory, outer.path('etcd'), { recursive: true });
-    assert.match(await warningsOf(outer, 'create m1=a'), /another CA than \S+: see \S+etcd\/ca\./);
-    await outer.refuses('create etcd=a', /etcd\/ca\.\w+ belongs to another CA/);
+    assert.match(await warningsOf(outer, 'create m1=a'), /another CA than .+: see .+etcd[\\/]ca\./);
+    await outer.refuses('create etcd=a', /etcd[\\/]ca\.\w+ belongs to another CA/);
     rmSync(outer.path(tool === 'cfssl' ? 'etcd/ca-key.pem' : 'etcd/ca.key'));
-    await outer.refuses('create etcd=a', /etcd\/ca\.\w+ belongs to another CA/);
+    await outer.refuses('create etcd=a', /etcd[\\/]ca\.\w+ belongs to another CA/);
   });
 }
+
+test('a link to a CA that is not mounted is not replaced', NEEDS_SYMLINKS, async (t) => {
+  const certs = await layoutOf(t, 'kubeadm');
+  for (const name of ['ca.crt', 'ca.key']) renameSync(certs.path(name), certs.path(`etcd-${name}`));
+  symlinkSync('unmounted/ca.crt', certs.path('ca.crt'));
+  assert.match((await certs.attempt('create', 'm1=a')).stderr, /ca\.key is missing/);
+  assert.equal(readlinkSync(certs.path('ca.crt')), 'unmounted/ca.crt');
+});
 
 test('no second CA is made beside the key of one, or without a warning beside its certificates', async (t) => {
   const [keyOnly, trusted] = [await layoutOf(t, 'cfssl'), await layoutOf(t, 'cfssl')];
   rmSync(keyOnly.path('ca.pem'));
-  await keyOnly.refuses('create m1=a', /has the key of a CA, but \S+ca\.pem is missing/);
+  await keyOnly.refuses('create m1=a', /has the key of a CA, but .+ca\.pem is missing/);
   rmSync(trusted.path('ca-key.pem'));
   assert.match(await warningsOf(trusted, 'create m1=a'), /another CA than the new .*ca\.pem/);
   const certs = await layoutOf(t, 'kubeadm');
   for (const end of ['crt', 'key'])
     renameSync(certs.path(`ca.${end}`), certs.path(`etcd-ca.${end}`));
-  symlinkSync('unmounted/ca.crt', certs.path('ca.crt'));
-  assert.match((await certs.attempt('create', 'm1=a')).stderr, /ca\.key is missing/);
-  rmSync(certs.path('ca.crt'));
   assert.match(
     await warningsOf(certs, 'create m1=a'),
     /another CA than the new .*etcd-ca\.crt, .*server\.crt/,
@@ -252,7 +260,7 @@ test('members get different ports where their sockets would meet', async (t) => 
   };
   for (const [members, ports] of Object.entries(cases)) {
     const output = await new Certs(t).run(`create ${members}`);
-    assert.deepEqual(output.match(/(?<=--listen-peer-urls=\S+:)\d+\b(?![\].])/g), ports, members);
+    assert.deepEqual(output.match(/(?<=--listen-peer-urls=.+:)\d+\b(?![\].])/g), ports, members);
   }
 });
 

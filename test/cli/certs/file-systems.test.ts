@@ -1,13 +1,16 @@
 /** `kvorum certs` where the file system refuses a call. */
+
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { sep } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { getSystemErrorMap } from 'node:util';
 import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { readKeyPair } from '../../../src/transport/index.js';
+import { isWindows } from '../../support/platforms.js';
 import { Certs } from './run.js';
 
 function fail(code: string, path?: fs.PathLike): never {
@@ -43,7 +46,11 @@ test('on FAT it makes and renews certificates, and warns that the keys are open'
   playFat(t);
   const { exitCode, stderr } = await certs.attempt('create', 'm1=a');
   assert.equal(exitCode, 0, stderr);
-  assert.match(stderr, /^Warning: .* keeps no permissions, .*ca\.key, .*tls\.key\n$/);
+  // On Windows, the mode of a file does not say who may read it.
+  assert.match(
+    stderr,
+    isWindows ? /^$/ : /^Warning: .* keeps no permissions, .*ca\.key, .*tls\.key\n$/,
+  );
   await certs.run('renew --ca');
   readKeyPair(certs.path('m1/tls.crt'), certs.path('m1/tls.key'));
   assert.deepEqual(certs.contents(/tmp$/), {});
@@ -70,7 +77,7 @@ test('one directory that is read-only stops a renewal before its first write', a
     if (path === certs.path('m2')) fail('EROFS');
   });
   applyMocks(t);
-  await certs.refuses('renew', /^Error: cannot write \S+m2\/tls\.crt: read-only file system\n$/);
+  await certs.refuses('renew', /^Error: cannot write .+m2[\\/]tls\.crt: read-only file system\n$/);
 });
 
 test('what belongs to another user is not taken for missing', async (t) => {
@@ -79,15 +86,15 @@ test('what belongs to another user is not taken for missing', async (t) => {
   const { lstatSync } = fs;
   let closed = certs.path('m2');
   t.mock.method(fs, 'lstatSync', (path: string) =>
-    String(path).startsWith(`${closed}/`) ? fail('EACCES', path) : lstatSync(path),
+    String(path).startsWith(closed + sep) ? fail('EACCES', path) : lstatSync(path),
   );
   applyMocks(t);
   assert.match(
     (await certs.attempt('renew')).stderr,
-    /^Warning: \S+m2 is left out: permission denied\n$/,
+    /^Warning: .+m2 is left out: permission denied\n$/,
   );
   closed = certs.directory;
   const { stderr } = await certs.attempt('renew');
   closed = 'none';
-  assert.match(stderr, /^Error: cannot read \S+ca\.crt: permission denied\n$/);
+  assert.match(stderr, /^Error: cannot read .+ca\.crt: permission denied\n$/);
 });

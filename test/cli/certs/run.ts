@@ -7,10 +7,11 @@ import { ProgramRun } from '../../../src/cli/framework/program.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import type { CommandResult } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { withSlashes } from '../../support/platforms.js';
 
 /** A directory that does not exist yet, and `kvorum certs` on it, in this process. */
 export class Certs {
-  readonly directory: string;
+  directory: string;
 
   constructor(cleanup: Cleanup, name = 'certs') {
     this.directory = join(temporaryDirectory(cleanup), name);
@@ -71,6 +72,7 @@ export class Certs {
   contents(only = /./): Record<string, string> {
     if (!existsSync(this.directory)) return {};
     const names = readdirSync(this.directory, { recursive: true, encoding: 'utf8' })
+      .map(withSlashes)
       .filter((name) => only.test(name) && statSync(this.path(name)).isFile())
       .sort();
     return Object.fromEntries(names.map((name) => [name, readFileSync(this.path(name), 'utf8')]));
