@@ -165,8 +165,8 @@ export class SimDisk extends FileTree {
 
   /** A file or directory is gone for good. */
   lose(path: string): void {
-    const parent = this.directory(path.slice(0, path.lastIndexOf('/')));
-    parent.change((entries) => entries.delete(path.slice(path.lastIndexOf('/') + 1)));
+    const parent = this.directory(dirname(path));
+    parent.change((entries) => entries.delete(basename(path)));
     parent.sync();
   }
 }

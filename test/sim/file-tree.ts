@@ -1,5 +1,9 @@
 import { basename, dirname } from 'node:path';
+import { withSlashes } from '../support/platforms.js';
 import { type Node, SimDirectory, type SimFile, systemError } from './files.js';
+
+/** On Windows, a resolved path begins with one. */
+const DRIVE = /^[a-z]:/i;
 
 /** Files and directories in memory, by their paths. */
 export class FileTree {
@@ -8,7 +12,7 @@ export class FileTree {
   /** The node at a path, or undefined. */
   find(path: string): Node | undefined {
     let node: Node | undefined = this.root;
-    for (const name of path.split('/')) {
+    for (const name of withSlashes(path).replace(DRIVE, '').split('/')) {
       if (name === '') continue;
       node = node?.kind === 'directory' ? node.get(name) : undefined;
     }

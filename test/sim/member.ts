@@ -1,4 +1,5 @@
 import { dirname } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { createRpcService, type RpcService } from '../../src/api/index.js';
 import { Backup } from '../../src/backup/index.js';
 import { backendDirectory, METADATA_DIRECTORY } from '../../src/base/layout.js';
@@ -289,7 +290,7 @@ export class SimMachine {
     const { bucket, restoresAtFirst } = this.#world;
     if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup))
       return undefined;
-    const storage = { ...HIDDEN_STORAGE, url: `file://${SNAPSHOT_FILE}` };
+    const storage = { ...HIDDEN_STORAGE, url: pathToFileURL(SNAPSHOT_FILE).href };
     const ownBackups = bucket ? [bucket.storageFor(tools.clock)] : [];
     return new InitialSnapshot(
       { ...options, cluster: '', unixMs: undefined, isOptional: false },

@@ -8,7 +8,7 @@ import {
   truncateSync,
   writeSync,
 } from 'node:fs';
-import { basename, join, relative } from 'node:path';
+import { basename, join, relative, sep } from 'node:path';
 import {
   type Disk,
   type DiskCallback,
@@ -70,7 +70,7 @@ export class ObservedDisk implements Disk {
     // In one step with the names below: another operation may look at any time.
     renameSync(from, to);
     for (const [path, durability] of [...this.#files]) {
-      if (path !== from && !path.startsWith(`${from}/`)) continue;
+      if (path !== from && !path.startsWith(from + sep)) continue;
       this.#files.delete(path);
       this.#files.set(to + path.slice(from.length), durability);
     }
