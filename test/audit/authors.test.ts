@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { AuthorSearch } from '../../src/audit/index.js';
 import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { isWindows } from '../support/platforms.js';
 
 const KEY = Buffer.from('/b');
 
@@ -77,7 +79,8 @@ test('the logs of several members are searched, with as many old files as needed
     versions.map(({ revision }) => authors.get(revision)?.client),
     ['a', 'b', 'a, renamed', undefined, 'a, packed'],
   );
-  await assert.rejects(searchAuditLogs(['/dev/zero'], KEY, versions), /not a regular file/);
+  const device = isWindows ? devNull : '/dev/zero';
+  await assert.rejects(searchAuditLogs([device], KEY, versions), /not a regular file/);
 });
 
 test('a log that has just been rotated is searched before its name is opened again', async (t) => {

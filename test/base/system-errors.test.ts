@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import test from 'node:test';
 import { errorText } from '../../src/base/errors.js';
 import { reasonOf, wordSystemErrors } from '../../src/base/system-errors.js';
@@ -29,9 +29,9 @@ test('a text that only has the form of such an error stays as it is', () => {
 
 test('the errors of this Node.js have the form that is rewritten', () => {
   assert.throws(
-    () => readFileSync(`${import.meta.filename}/a`),
+    () => readdirSync(import.meta.filename),
     (error) => {
-      assert.equal(errorText(error), `open ${import.meta.filename}/a: not a directory`);
+      assert.equal(errorText(error), `scandir ${import.meta.filename}: not a directory`);
       return reasonOf(error) === 'not a directory';
     },
   );

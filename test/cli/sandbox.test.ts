@@ -7,7 +7,10 @@ import { Sandbox } from '../../src/daemon/sandbox.js';
 import { readKeyPair } from '../../src/transport/index.js';
 import { loadForFirstStart } from '../config/first-start.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { needsLinux } from '../support/platforms.js';
 
+// On macOS, /var and /home are links that lead out of these mounts.
+const NEEDS_LINUX = needsLinux("the directories of systemd's sandbox");
 const MOUNTS = `
 1 0 8:1 / / ro,relatime - ext4 /dev/sda1 rw
 2 1 8:1 /var/lib/etcd /var/lib/etcd rw,relatime - ext4 /dev/sda1 rw
@@ -42,46 +45,54 @@ for (const [flag, expected] of [
   ['--listen-metrics-urls=unix:///run/etcd/m', /`RuntimeDirectory=etcd`/],
   ['--initial-restore-url=file:///home/a', /`ProtectHome=read-only` with/],
 ] as const) {
-  test(`a service is told what ${flag} needs`, async () => {
+  test(`a service is told what ${flag} needs`, NEEDS_LINUX, async () => {
     assert.match(await adviceWith(flag), expected);
   });
 }
 
-test('what the service can use gets no advice', async () => {
+test('what the service can use gets no advice', NEEDS_LINUX, async () => {
   assert.equal(await adviceWith('--wal-dir=/srv/open disk/wal'), '');
   assert.equal(await adviceWith('--initial-restore-url=file:///mnt/b'), '');
   assert.equal(await adviceWith('--backup-url=s3://bucket/b'), '');
   assert.equal(Sandbox.ofProcess({}), undefined);
 });
 
-test('a link counts as the place to which it leads', async (t) => {
+test('a link counts as the place to which it leads', NEEDS_LINUX, async (t) => {
   const link = join(temporaryDirectory(t), 'link');
   symlinkSync('/home/a', link);
   assert.match(await adviceWith(`--wal-dir=${link}/wal`), /^\/home\/a\/wal is hidden/);
 });
 
-test('a failed start is blamed on the sandbox only for the path that has failed', async () => {
-  const config = await configWith('--wal-dir=/srv/a/wal');
-  const advice = (fields: object, message = ''): string => {
-    const cause = Object.assign(new Error(message), fields);
-    return sandbox.adviceFor(new Error('any text', { cause }), config) ?? '';
-  };
-  assert.match(advice({ code: 'EROFS', path: '/srv/a' }), /ReadWritePaths/);
-  assert.match(advice({ code: 'EACCES', path: '/home/a/m1.crt' }), /ProtectHome/);
-  assert.equal(advice({ code: 'EACCES', path: '/etc/m1.crt' }), '');
-  assert.equal(advice({ code: 'EIO', path: '/home/a/m1.crt' }), '');
-  const ofLevelDb = 'IO error: /srv/a/wal/LOCK: Read-only file system';
-  assert.match(advice({ code: 'LEVEL_IO_ERROR' }, ofLevelDb), /ReadWritePaths/);
-});
+test(
+  'a failed start is blamed on the sandbox only for the path that has failed',
+  NEEDS_LINUX,
+  async () => {
+    const config = await configWith('--wal-dir=/srv/a/wal');
+    const advice = (fields: object, message = ''): string => {
+      const cause = Object.assign(new Error(message), fields);
+      return sandbox.adviceFor(new Error('any text', { cause }), config) ?? '';
+    };
+    assert.match(advice({ code: 'EROFS', path: '/srv/a' }), /ReadWritePaths/);
+    assert.match(advice({ code: 'EACCES', path: '/home/a/m1.crt' }), /ProtectHome/);
+    assert.equal(advice({ code: 'EACCES', path: '/etc/m1.crt' }), '');
+    assert.equal(advice({ code: 'EIO', path: '/home/a/m1.crt' }), '');
+    const ofLevelDb = 'IO error: /srv/a/wal/LOCK: Read-only file system';
+    assert.match(advice({ code: 'LEVEL_IO_ERROR' }, ofLevelDb), /ReadWritePaths/);
+  },
+);
 
-test('a certificate or a configuration file that the sandbox hides gets advice', async () => {
-  const adviceOf = async (read: () => unknown): Promise<string> =>
-    sandbox.adviceFor(await (async () => read())().catch((error: unknown) => error), undefined) ??
-    '';
-  const path = '/home/kvorum-no-such-user/file';
-  assert.match(await adviceOf(() => readKeyPair(path, path)), /ProtectHome/);
-  assert.match(
-    await adviceOf(() => loadForFirstStart([`--config-file=${path}`], {})),
-    /ProtectHome/,
-  );
-});
+test(
+  'a certificate or a configuration file that the sandbox hides gets advice',
+  NEEDS_LINUX,
+  async () => {
+    const adviceOf = async (read: () => unknown): Promise<string> =>
+      sandbox.adviceFor(await (async () => read())().catch((error: unknown) => error), undefined) ??
+      '';
+    const path = '/home/kvorum-no-such-user/file';
+    assert.match(await adviceOf(() => readKeyPair(path, path)), /ProtectHome/);
+    assert.match(
+      await adviceOf(() => loadForFirstStart([`--config-file=${path}`], {})),
+      /ProtectHome/,
+    );
+  },
+);

@@ -1,5 +1,7 @@
 /** How configuration files are typed and saved, and the settings of older releases. */
+
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadConfig } from '../../src/config/index.js';
 import { decodeFile } from '../../src/config/yaml-text.js';
@@ -8,7 +10,7 @@ async function load(argv: string[], variables = {}, file = '', hasData = false) 
   const request = await loadConfig(argv, variables, {
     readTextFile: async () => file,
     detectDefaultHost: () => undefined,
-    hasLog: (walDir) => hasData && walDir === 'default.etcd/member/wal',
+    hasLog: (walDir) => hasData && walDir === join('default.etcd', 'member', 'wal'),
   });
   assert.ok(request.action === 'start');
   const warnings = request.notices.filter(({ level }) => level === 'warn');

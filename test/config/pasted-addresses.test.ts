@@ -3,6 +3,7 @@ import test from 'node:test';
 import { openStorage } from '../../src/backup/index.js';
 import { splitAddresses } from '../../src/base/go/endpoint.js';
 import { adviceFor } from '../../src/daemon/advice.js';
+import { needsPosix } from '../support/platforms.js';
 import { loadForFirstStart } from './first-start.js';
 
 async function startOf(argv: readonly string[], environment = {}) {
@@ -37,6 +38,11 @@ test('a refused URL is shown as it should be', async () => {
     const advice = `Did you mean ${meant}?`;
     await assert.rejects(startOf([], { ETCD_LISTEN_CLIENT_URLS: given }), { advice });
   }
+});
+
+const NO_SHARES = needsPosix('on Windows, such a URL names a network share');
+
+test('a file URL with two slashes is shown with three', NO_SHARES, async () => {
   await assert.rejects(openStorage('file://mnt/backups'), /three slashes: file:\/\/\/mnt\/backups/);
 });
 

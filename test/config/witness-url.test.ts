@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { openWitness } from '../../src/embed/witness.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { isWindows } from '../support/platforms.js';
 import { loadForFirstStart } from './first-start.js';
 
 async function urlOf(argv: readonly string[], variables: Record<string, string> = {}) {
@@ -25,7 +26,10 @@ test('a URL that cannot be a witness is refused', async () => {
   for (const [witnessUrl, reason] of [
     ['/mnt/witness', /no place for a witness: name file:\/\/\/path or s3:\/\/bucket\/prefix/],
     ['https://example.com/witness', /no place for a witness/],
-    ['file://server/witness', /host must be/],
+    // On Windows, a host names a network share, but a path needs a drive.
+    isWindows
+      ? (['file:///witness', /must be absolute/] as const)
+      : (['file://server/witness', /host must be/] as const),
     ['s3:///prefix', /names no bucket/],
     ['s3://key:secret@bucket', /credentials belong in AWS_ACCESS_KEY_ID/],
   ] as const) {

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { withSteps } from '../../src/cli/etcdctl/commands/status-survey.js';
 import { statusText } from '../../src/cli/etcdctl/commands/status-text.js';
 import type { EndpointReport } from '../../src/cli/etcdctl/output/result.js';
+import { needsPosix } from '../support/platforms.js';
 import { answer, type Differences, timeline } from './reports.js';
 
 const MEMBERS = [...'abc'].map((id) => ({
@@ -137,7 +138,7 @@ test('a restricted answer gives no command without its URL', () => {
   assert.doesNotMatch(text, /kvorum member/);
 });
 
-test("a member's name stays text, for the shell and for the command", () => {
+test("a member's name stays text, for the shell and for the command", needsPosix('sh'), () => {
   const wordsFor = (name: string): string[] => {
     const text = ofEndpoint(answer('a', { ...MEETS_C, others: [other('c', name)] }));
     const [command, ...more] = text.match(/^kvorum .*/gm) ?? [];

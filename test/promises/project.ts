@@ -32,9 +32,10 @@ export function projectWithPackage(cleanup: Cleanup): string {
   const directory = temporaryDirectory(cleanup);
   const packages = join(directory, 'node_modules');
   mkdirSync(join(packages, '@types'), { recursive: true });
-  symlinkSync(packageRoot, join(packages, 'kvorum'));
+  // On Windows, only junctions need no privilege. Other platforms ignore the type.
+  symlinkSync(packageRoot, join(packages, 'kvorum'), 'junction');
   for (const name of ['@types/node', 'etcd3']) {
-    symlinkSync(join(repositoryRoot, 'node_modules', name), join(packages, name));
+    symlinkSync(join(repositoryRoot, 'node_modules', name), join(packages, name), 'junction');
   }
   return directory;
 }

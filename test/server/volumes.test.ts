@@ -1,7 +1,7 @@
 /** The directories of a member are mount points, below a directory that it can only pass through. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import test from 'node:test';
 import { checkRestoreTargets } from '../../src/recovery/directory/new-member.js';
 import { openMemberData } from '../../src/start/index.js';
@@ -16,8 +16,8 @@ test('a member bootstraps its cluster on two new volumes, also at the second att
   const volumes = [dataDir, walDir];
   for (const volume of volumes) mkdirSync(join(volume, 'lost+found'), { recursive: true });
   const disk = new ObservedDisk((operation) => {
-    const [verb, path = ''] = operation.split(/ (?=\/)/);
-    if (volumes.some((volume) => path.startsWith(`${volume}/`))) return;
+    const [, verb, path = ''] = /^(write through|\w+) (.*)/.exec(operation) ?? [];
+    if (volumes.some((volume) => path.startsWith(volume + sep))) return;
     const isVolume = volumes.includes(path);
     if (isVolume && (verb === 'sync' || verb === 'make')) return;
     const code = isVolume ? 'EBUSY' : 'EACCES';

@@ -1,4 +1,5 @@
 /** What the disk asks of other operating systems, as far as it can be seen on this one. */
+
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,9 @@ import { silentLogger } from '../../src/base/logger.js';
 import { type Disk, diskOf, freeBytesOf, nodeDisk, promised } from '../../src/storage/disk.js';
 import { createWal } from '../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { needsLinux } from '../support/platforms.js';
+
+const NEEDS_LINKS = needsLinux('links from /dev/fd to the open files');
 
 /** How many descriptors of this process lead to a path, or below it. */
 function descriptorsOf(path: string): number {
@@ -20,7 +24,7 @@ function descriptorsOf(path: string): number {
   }).length;
 }
 
-test('only Linux writes through a second descriptor, with O_DSYNC', async (t) => {
+test('only Linux writes through a second descriptor, with O_DSYNC', NEEDS_LINKS, async (t) => {
   const descriptors: Record<string, number> = {};
   for (const platform of ['linux', 'darwin', 'win32'] as const) {
     const path = join(temporaryDirectory(t), 'log');
@@ -39,20 +43,24 @@ test('on Windows a directory is not opened to sync it', async (t) => {
   await assert.rejects(diskOf('darwin').syncDirectory(absent), /ENOENT/);
 });
 
-test('a new log is renamed while nothing in it is open, as Windows demands', async (t) => {
-  const openAtRenames: number[] = [];
-  const disk: Disk = {
-    ...nodeDisk,
-    rename(from, to) {
-      openAtRenames.push(descriptorsOf(from));
-      return nodeDisk.rename(from, to);
-    },
-  };
-  const directory = join(temporaryDirectory(t), 'wal');
-  const tools = { disk, clock: systemClock, logger: silentLogger };
-  await (await createWal({ directory }, tools, Buffer.from('metadata'))).close();
-  assert.deepEqual(openAtRenames, [0]);
-});
+test(
+  'a new log is renamed while nothing in it is open, as Windows demands',
+  NEEDS_LINKS,
+  async (t) => {
+    const openAtRenames: number[] = [];
+    const disk: Disk = {
+      ...nodeDisk,
+      rename(from, to) {
+        openAtRenames.push(descriptorsOf(from));
+        return nodeDisk.rename(from, to);
+      },
+    };
+    const directory = join(temporaryDirectory(t), 'wal');
+    const tools = { disk, clock: systemClock, logger: silentLogger };
+    await (await createWal({ directory }, tools, Buffer.from('metadata'))).close();
+    assert.deepEqual(openAtRenames, [0]);
+  },
+);
 
 test('a file system that reports no size is not taken for a full one', () => {
   assert.equal(freeBytesOf({ blocks: 0, bavail: 0, bsize: 4096 }), Number.POSITIVE_INFINITY);

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Cleanup } from './cleanup.js';
 import { makeTemporaryDirectory, removeDirectory } from './directories.js';
+import { isWindows } from './platforms.js';
 import { freePorts } from './ports.js';
 import { type Program, serverUnderTest } from './programs.js';
 import { PATIENCE_MS } from './wait.js';
@@ -141,8 +142,8 @@ export class Member {
   private async end(signal: NodeJS.Signals, timeoutMs: number): Promise<ExitStatus> {
     if (!this.isRunning) return this.exited;
     this.child?.kill(signal);
-    // A paused process acts on SIGTERM only once it goes on.
-    this.child?.kill('SIGCONT');
+    // A paused process acts on SIGTERM only once it goes on. Windows has no such signal.
+    if (!isWindows) this.child?.kill('SIGCONT');
     const timer = setTimeout(() => this.child?.kill('SIGKILL'), timeoutMs);
     try {
       return await this.exited;

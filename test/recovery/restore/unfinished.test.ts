@@ -28,6 +28,6 @@ test('a member does not start on a standby, and names the command that promotes 
   for (const name of ['member.part', 'standby']) mkdirSync(join(dataDir, name));
   await assert.rejects(
     open(dataDir),
-    /is a standby that has not been promoted: run "kvorum backup promote" first; .*: kvorum backup promote URL --data-dir=/,
+    /is a standby that has not been promoted: run "kvorum backup promote" first; .*: kvorum backup promote URL '?--data-dir=/,
   );
 });

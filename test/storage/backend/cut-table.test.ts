@@ -17,7 +17,8 @@ test('a start that finds a cut table tells whether that may have ended the last 
   backend.put('key', encodeNumber(1), Buffer.from('\nrecord'));
   backend.closeEntry(1, 1);
   await backend.defragment();
-  cpSync(closed, ended, { recursive: true });
+  // On Windows, a LOCK that is held cannot be read.
+  cpSync(closed, ended, { recursive: true, filter: (path) => !path.endsWith('LOCK') });
   await backend.close();
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
     if (name.endsWith('.ldb')) truncateSync(join(directory, name), 10);

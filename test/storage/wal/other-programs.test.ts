@@ -1,4 +1,5 @@
 /** Another program works on the files of an open log. */
+
 import assert from 'node:assert/strict';
 import {
   cpSync,
@@ -16,8 +17,10 @@ import { nodeDisk, promised } from '../../../src/storage/disk.js';
 import { createWal } from '../../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { needsPosix } from '../../support/platforms.js';
 
 const SEGMENT_BYTES = 256 << 10;
+const CHANGES_NAMES = needsPosix('deleting, replacing and moving files that are open');
 
 async function openLog(t: TestContext) {
   const directory = join(temporaryDirectory(t), 'wal');
@@ -48,7 +51,8 @@ const HARMS: Record<string, (path: string) => void> = {
 };
 
 for (const [name, harm] of Object.entries(HARMS)) {
-  test(`a log whose file was ${name} confirms no more writes`, async (t) => {
+  const options = name === 'emptied' ? {} : CHANGES_NAMES;
+  test(`a log whose file was ${name} confirms no more writes`, options, async (t) => {
     const { wal, clock, put, path } = await openLog(t);
     harm(path);
     clock.advance(100);
@@ -57,7 +61,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
   });
 }
 
-test('a new segment does not hide the loss of the one before', async (t) => {
+test('a new segment does not hide the loss of the one before', CHANGES_NAMES, async (t) => {
   const { wal, put, path } = await openLog(t);
   rmSync(path);
   await assert.rejects(
@@ -67,25 +71,33 @@ test('a new segment does not hide the loss of the one before', async (t) => {
   await assert.rejects(wal.close());
 });
 
-test('a copy, a hard link, and a move that leaves a symbolic link do no harm', async (t) => {
-  const { wal, clock, put, path } = await openLog(t);
-  cpSync(path, `${path}.copy`);
-  linkSync(path, `${path}.link`);
-  renameSync(dirname(path), `${dirname(path)}.new`);
-  symlinkSync(`${dirname(path)}.new`, dirname(path));
-  for (const sizeBytes of [10, SEGMENT_BYTES, 10]) {
-    clock.advance(100);
-    await put(sizeBytes);
-  }
-  await wal.close();
-});
+test(
+  'a copy, a hard link, and a move that leaves a symbolic link do no harm',
+  CHANGES_NAMES,
+  async (t) => {
+    const { wal, clock, put, path } = await openLog(t);
+    cpSync(path, `${path}.copy`);
+    linkSync(path, `${path}.link`);
+    renameSync(dirname(path), `${dirname(path)}.new`);
+    symlinkSync(`${dirname(path)}.new`, dirname(path));
+    for (const sizeBytes of [10, SEGMENT_BYTES, 10]) {
+      clock.advance(100);
+      await put(sizeBytes);
+    }
+    await wal.close();
+  },
+);
 
-test('a moved log keeps its writes, so its member is not sent to a start without data', async (t) => {
-  const { wal, clock, put, path } = await openLog(t);
-  renameSync(dirname(path), `${dirname(path)}.old`);
-  clock.advance(100);
-  await put(1000);
-  renameSync(`${dirname(path)}.old`, dirname(path));
-  await wal.close();
-  assert.ok(readFileSync(path).includes(Buffer.alloc(1000, 1)));
-});
+test(
+  'a moved log keeps its writes, so its member is not sent to a start without data',
+  CHANGES_NAMES,
+  async (t) => {
+    const { wal, clock, put, path } = await openLog(t);
+    renameSync(dirname(path), `${dirname(path)}.old`);
+    clock.advance(100);
+    await put(1000);
+    renameSync(`${dirname(path)}.old`, dirname(path));
+    await wal.close();
+    assert.ok(readFileSync(path).includes(Buffer.alloc(1000, 1)));
+  },
+);

@@ -23,7 +23,8 @@ const OPTIONS = { directory: '/wal', segmentSizeBytes: 4096, keepsSyncMark: true
 const FIRST = '/wal/0000000000000000-0000000000000000.wal';
 const MARK = syncMarkPath('/wal');
 const METADATA = Buffer.from('metadata');
-const END_IS_MISSING = /the end of the WAL is missing: it ends in file '\/wal\/.*'\/wal\/synced'/;
+const END_IS_MISSING =
+  /the end of the WAL is missing: it ends in file '[\\/]wal[\\/].*'[\\/]wal[\\/]synced'/;
 
 const on = (disk: MemoryDisk) => ({ disk, clock: new ManualClock(), logger: silentLogger });
 const usedBytes = (bytes: Buffer): number => bytes.findLastIndex((byte) => byte !== 0) + 1;
