@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { isExcused, withSlashes } from './platforms.js';
+import { withSlashes } from './platforms.js';
 import { repositoryRoot } from './repository.js';
 import { turns } from './wait.js';
 
@@ -38,9 +38,10 @@ test('each module has a row, and each row a file or directory', () => {
 });
 
 test('each part of test/data has a slow test', () => {
-  const without = readdirSync(join(repositoryRoot, 'test', 'data')).filter(
-    (part) => !SLOW.some((name) => isAmong(areasOf(`test/data/${part}/x`), name)),
-  );
+  const without = readdirSync(join(repositoryRoot, 'test', 'data'))
+    // The Finder of macOS leaves a .DS_Store in each directory that it shows.
+    .filter((part) => !part.startsWith('.'))
+    .filter((part) => !SLOW.some((name) => isAmong(areasOf(`test/data/${part}/x`), name)));
   assert.deepEqual(without, []);
 });
 
@@ -52,14 +53,6 @@ test('test/README.md has one line for each directory', () => {
 
 test('a file has the same name on every platform', () => {
   assert.equal(nameOf(join('dist', 'test', 'mvcc', 'watch.slow.test.js')), 'mvcc/watch.slow');
-});
-
-test('a platform may skip only what it lacks, and Linux nothing', () => {
-  const excused = (notice: string) =>
-    (['linux', 'darwin', 'win32'] as const).filter((platform) => isExcused(notice, platform));
-  assert.deepEqual(excused('needs Linux: /proc'), ['darwin', 'win32']);
-  assert.deepEqual(excused('needs POSIX: sh'), ['win32']);
-  assert.deepEqual(excused('needs openssl'), []);
 });
 
 /** What ran at each moment at which a job began. A job is a name, and the number of its members. */

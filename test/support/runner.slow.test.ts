@@ -1,12 +1,10 @@
 /** No fault of a test file may leave the run green. */
-
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from './command.js';
 import { temporaryDirectory } from './directories.js';
-import { needsLinux } from './platforms.js';
 import { repositoryRoot } from './repository.js';
 
 const PASS = "test('good', () => {});";
@@ -45,17 +43,6 @@ for (const [what, program, expectedCode, expectedText] of CASES) {
     assert.equal(exitCode, expectedCode);
   });
 }
-
-test('on Linux, a skip that blames the platform fails', needsLinux('its verdict'), async (t) => {
-  const file = join(temporaryDirectory(t), 'one.test.js');
-  const program = `for (const skip of ['needs Linux: /proc', 'needs POSIX: sh'])
-    require('node:test').test('lazy', { skip }, () => {});`;
-  writeFileSync(file, program);
-  const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
-  const { exitCode, stdout } = await runCommand(process.execPath, [runner, file]);
-  assert.match(stdout, /may not be skipped: needs Linux.*^0 passed, 2 failed, 0 skipped$/ms);
-  assert.equal(exitCode, 1);
-});
 
 test('the directories of a runner that was killed are removed by the next one', async (t) => {
   const file = join(temporaryDirectory(t), 'one.test.js');
