@@ -10,8 +10,9 @@ import {
   LOAD_AFTER_BYTES,
   MIN_NATIVE_BYTES,
 } from '../../src/base/crc32c.js';
-import { temporaryDirectory } from '../support/directories.js';
+import { makeTemporaryDirectory, temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
+import { isWindows } from '../support/platforms.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The definition, bit by bit. */
@@ -58,7 +59,8 @@ describe('the library for CRC-32C', () => {
 
   /** A fresh module, in a directory that has only these other parts of the build. */
   async function install(context: TestContext, parts: string[]) {
-    const directory = temporaryDirectory(context);
+    // Windows cannot delete a library that is loaded. The runner removes it after this process.
+    const directory = isWindows ? makeTemporaryDirectory() : temporaryDirectory(context);
     const path = join(directory, 'src/base/crc32c.mjs');
     cpSync(join(repositoryRoot, 'dist/src/base/crc32c.js'), path);
     for (const part of parts) {

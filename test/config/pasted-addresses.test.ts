@@ -40,7 +40,7 @@ test('a refused URL is shown as it should be', async () => {
   }
 });
 
-const NO_SHARES = needsPosix('on Windows, such a URL names a network share');
+const NO_SHARES = needsPosix('file URLs in which a host is no network share');
 
 test('a file URL with two slashes is shown with three', NO_SHARES, async () => {
   await assert.rejects(openStorage('file://mnt/backups'), /three slashes: file:\/\/\/mnt\/backups/);

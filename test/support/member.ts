@@ -131,6 +131,8 @@ export class Member {
 
   /** Sends any signal, e.g. SIGSTOP and SIGCONT to pause the member. */
   signal(signal: NodeJS.Signals): void {
+    // Windows cannot pause a process by a signal, so there is nothing to continue.
+    if (isWindows && signal === 'SIGCONT') return;
     this.child?.kill(signal);
   }
 
@@ -142,8 +144,8 @@ export class Member {
   private async end(signal: NodeJS.Signals, timeoutMs: number): Promise<ExitStatus> {
     if (!this.isRunning) return this.exited;
     this.child?.kill(signal);
-    // A paused process acts on SIGTERM only once it goes on. Windows has no such signal.
-    if (!isWindows) this.child?.kill('SIGCONT');
+    // A paused process acts on SIGTERM only once it goes on.
+    this.signal('SIGCONT');
     const timer = setTimeout(() => this.child?.kill('SIGKILL'), timeoutMs);
     try {
       return await this.exited;

@@ -227,7 +227,7 @@ test('clients have the names of users, and a renewal takes names as a shell comp
     certs.path('root/tls.crt'),
     'root,',
   ]) {
-    assert.equal((await certs.run(`renew ${word}`)).match(/^Renewed/gm)?.length, 1, word);
+    assert.equal((await certs.run('renew', word)).match(/^Renewed/gm)?.length, 1, word);
   }
   await certs.refuses('renew ca', /--ca renews/);
   await certs.refuses('renew ,', /no certificate for ""/);

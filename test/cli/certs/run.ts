@@ -46,8 +46,9 @@ export class Certs {
     return result;
   }
 
-  async run(line: string): Promise<string> {
-    const { exitCode, stdout, stderr } = await this.attempt(...line.split(' '));
+  /** `words` follow the line, and may have spaces. */
+  async run(line: string, ...words: string[]): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.attempt(...line.split(' '), ...words);
     assert.equal(exitCode, 0, stderr);
     return stdout;
   }
