@@ -53,6 +53,7 @@ function repository(t: Cleanup, { hasHistory = true } = {}) {
   for (const path of ['scripts/run-tests.mjs', 'scripts/tests', 'test/allowed-skips.json'])
     cpSync(join(repositoryRoot, path), join(root, path), { recursive: true });
   write('dist/test/support/clear-variables.js', '');
+  write('dist/test/support/platforms.js', 'export const isExcused = () => false;');
   write('.gitignore', 'dist');
   write('test/data/file-costs.json', JSON.stringify(COSTS));
   for (const name of Object.keys(COSTS)) addTest(name);
