@@ -17,8 +17,7 @@ const files = readdirSync(protoDirectory, { recursive: true })
   .filter((name) => name.endsWith('.proto'))
   .sort();
 const root = new protobuf.Root();
-root.resolvePath = (_origin, target) =>
-  resolve(protoDirectory, target);
+root.resolvePath = (_origin, target) => resolve(protoDirectory, target);
 root.loadSync(
   files.map((name) => join(protoDirectory, name)),
   { keepCase: true },

@@ -3,7 +3,10 @@ import { join, relative, sep } from 'node:path';
 
 export const TESTS = join('dist', 'test');
 
-export const nameOf = (file) => relative(TESTS, file).replaceAll(sep, '/').replace(/\.test\.js$/, '');
+export const nameOf = (file) =>
+  relative(TESTS, file)
+    .replaceAll(sep, '/')
+    .replace(/\.test\.js$/, '');
 
 export const tierOf = (name) => /\.(slow|full)$/.exec(name)?.[1] ?? 'fast';
 

@@ -54,7 +54,12 @@ export async function runFile(file, { environment, limitSeconds, isInMemory, cou
   const startMs = performance.now();
   const log = openSync(outputPath, 'a');
   const child = spawn(process.execPath, [...process.execArgv, ...reporters, resolve(file)], {
-    env: { ...process.env, TMPDIR, ...(isWindows && { TEMP: TMPDIR, TMP: TMPDIR }), ...environment },
+    env: {
+      ...process.env,
+      TMPDIR,
+      ...(isWindows && { TEMP: TMPDIR, TMP: TMPDIR }),
+      ...environment,
+    },
     stdio: ['ignore', log, log],
     // On Windows, each child of a detached process would open a console window.
     detached: !isWindows,
