@@ -1,7 +1,7 @@
 // Checks rule 7 of CONTRIBUTING.md: clock, randomness, disk and network are dependencies of everything that a
 // simulated member is made of (docs/simulation.md). Node's own are used in the files named here alone.
 import { readdirSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 
 /** What members are made of. The other modules are between them and the operating system. */
 const SIMULATED = [
@@ -73,7 +73,7 @@ for (const module of SIMULATED) {
   for (const name of readdirSync(join(source, module), { recursive: true })) {
     if (!name.endsWith('.ts')) continue;
     const path = join(source, module, name);
-    const file = relative(source, path);
+    const file = relative(source, path).replaceAll(sep, '/');
     const code = withoutTypes(readFileSync(path, 'utf8'));
     for (const [kind, pattern] of Object.entries(OUTSIDE)) {
       const found = pattern.exec(code)?.[0];

@@ -1,7 +1,7 @@
 // Checks the import rule of docs/architecture.md: a module (a directory of src/) imports only from the
 // modules listed for it here, which all lie below it; and no import cycle exists between files.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 
 const MODULES = {
   base: [],
@@ -115,8 +115,8 @@ function* typescriptFiles(directory) {
   }
 }
 
-const moduleOf = (file) => relative(source, file).split('/')[0];
-const partOf = (file) => relative(source, file).split(/[/.]/)[1];
+const moduleOf = (file) => relative(source, file).split(sep)[0];
+const partOf = (file) => relative(source, file).split(/[\\/.]/)[1];
 const rankOf = (file) => ORDERS[moduleOf(file)].split(/\s+/).indexOf(partOf(file));
 const IMPORT =
   /^\s*(?:import|export)\b[^;'"]*?from\s+['"](\.[^'"]+)['"]|\bimport\(\s*['"](\.[^'"]+)['"]\s*\)/gm;
