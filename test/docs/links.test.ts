@@ -10,13 +10,16 @@ const withoutCode = (text: string): string => text.replace(/^ *```.*?^ *```/gms,
 const filesIn = (...directories: string[]): string[] =>
   directories.flatMap((directory) =>
     readdirSync(join(repositoryRoot, directory), {
-      recursive: directory !== '.',
+      recursive: true,
       encoding: 'utf8',
     }).map((name) => join(directory, name)),
   );
 
-const pages = filesIn('.', 'bench', 'deploy', 'docs', 'proto', 'test').filter((path) =>
-  path.endsWith('.md'),
+/** By name, since users keep notes of their own beside them. */
+const TOP_PAGES = ['CHANGELOG.md', 'CONTRIBUTING.md', 'README.md', 'SECURITY.md'];
+
+const pages = [...TOP_PAGES, ...filesIn('bench', 'deploy', 'docs', 'proto', 'test')].filter(
+  (path) => path.endsWith('.md'),
 );
 
 /** As GitHub makes them of headings. */
