@@ -7,6 +7,7 @@
 import * as fs from 'node:fs';
 import { link, mkdir, open, readdir, rename, rm, stat, statfs, unlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
+import { type Clock, sleep, systemClock } from '../base/clock.js';
 import { blocksOfPipe, isPipe, readPipe } from '../base/pipes.js';
 import { isLocked } from './file-locks.js';
 
@@ -251,6 +252,28 @@ export function freeBytesOf({
   return blocks === 0 && bavail === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
 }
 
+/** Two seconds in all. */
+const IN_USE = { attempts: 40, pauseMs: 50 };
+
+/**
+ * Windows renames no directory while a file in it is open, and reports that like a missing right. A virus scanner, or
+ * the last read of a store that has been closed, needs the file only for a moment.
+ */
+export async function whenUnused(
+  work: () => Promise<void>,
+  clock: Clock = systemClock,
+): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      const isInUse = hasCode(error, 'EPERM') || hasCode(error, 'EBUSY');
+      if (!isInUse || attempt === IN_USE.attempts) throw error;
+    }
+    await sleep(clock, IN_USE.pauseMs);
+  }
+}
+
 /** The file system of an operating system, through Node's thread pool. */
 export const diskOf = (platform: NodeJS.Platform): Disk => ({
   isLocked,
@@ -310,7 +333,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
       if (!isThere) throw error;
     }
   },
-  rename,
+  rename: platform === 'win32' ? (from, to) => whenUnused(() => rename(from, to)) : rename,
   link,
   keepsOpenFiles: platform === 'win32',
   remove: unlink,
