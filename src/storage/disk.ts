@@ -243,6 +243,11 @@ export function promised(call: (done: DiskCallback) => void): Promise<void> {
   });
 }
 
+/** Use this instead of `FileHandle.sync()`, which throws under Yarn's Plug'n'Play. */
+export function syncFile({ fd }: { readonly fd: number }): Promise<void> {
+  return promised((done) => fs.fsync(fd, done));
+}
+
 /** ramfs, a tmpfs without a limit and some FUSE file systems report no blocks at all. They are not full. */
 export function freeBytesOf({
   blocks,
@@ -345,7 +350,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
     if (platform === 'win32') return;
     const directory = await open(path, 'r');
     try {
-      await directory.sync();
+      await syncFile(directory);
     } finally {
       await directory.close();
     }

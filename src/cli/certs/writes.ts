@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { access, link, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../base/system-errors.js';
-import { hasCode, nodeDisk } from '../../storage/disk.js';
+import { hasCode, nodeDisk, syncFile } from '../../storage/disk.js';
 import { isPresent } from './files.js';
 
 /** One file to write. A key is only for its owner, and never replaces a file. */
@@ -95,7 +95,7 @@ async function writeNew(path: string, text: string, mode: number): Promise<void>
     // Whatever the umask: the member's user must be able to read a certificate that root has renewed.
     await file.chmod(mode).catch(unlessUnsupported);
     await file.writeFile(text);
-    await file.sync();
+    await syncFile(file);
   } finally {
     await file.close();
   }

@@ -1,6 +1,7 @@
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { asError } from '../../../base/errors.js';
 import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
+import { syncFile } from '../../../storage/disk.js';
 import { withRoom } from '../../../storage/with-room.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
@@ -59,7 +60,7 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
     throw failed(`sha256 checksum not found [bytes: ${sizeBytes}]`);
   }
   await file.writeFile(buffer.subarray(0, waitingBytes));
-  await file.sync();
+  await syncFile(file);
   return version;
 }
 
