@@ -42,9 +42,9 @@ class Thread {
   #settle: { resolve(answer: PasswordAnswer): void; reject(error: Error): void } | undefined;
 
   constructor() {
-    // An idle worker must not keep the process alive.
-    this.#worker.unref();
     this.#worker.on('message', (answer: PasswordAnswer) => this.#settle?.resolve(answer));
+    // An idle worker must not keep the process alive. Adding the listener later would undo this.
+    this.#worker.unref();
     this.#worker.on('error', (error) => {
       this.isOver = true;
       this.#settle?.reject(error);
