@@ -52,7 +52,8 @@ function processClock(isBackground: boolean): Clock {
   return {
     nowMs,
     unixMs: Date.now,
-    idleMs: () => performance.eventLoopUtilization().idle,
+    // Bun lacks the function. Background work then takes the share that it gets on a busy server.
+    idleMs: () => performance.eventLoopUtilization?.().idle ?? 0,
     setTimeout: startTimer,
     setInterval: (callback, periodMs) => intervals.add(callback, periodMs),
     setImmediate: (callback) => void setImmediate(callback),
