@@ -29,6 +29,9 @@ export class MemberThread {
     this.#worker.unref();
     this.#worker.on('error', (error: Error) => {
       this.#failure = error;
+      // After the start, no call may be waiting that could reject.
+      if (this.#isServing)
+        process.emitWarning(`kvorum's ${flags.name} has failed: ${error.message}`);
     });
     this.ended = new Promise((resolve) => {
       this.#worker.once('exit', () => {
