@@ -1,24 +1,17 @@
 /** The package for programs that call `require('kvorum')`. */
 import type * as library from './index.js' with { 'resolution-mode': 'import' };
 
-/** Before Node.js 20.19, `require` cannot load ES modules. */
-const load = (): Promise<typeof library> => import('./index.js');
+const { isSandboxed }: { isSandboxed: boolean } = require('../../../bin/library.cjs');
+
+const loadNow = (): typeof library => require('../../programs/library/index.cjs');
+
+/** Jest refuses `import()`. */
+const load = async (): Promise<typeof library> => (isSandboxed ? loadNow() : import('./index.js'));
 
 /** The function of this name, which loads the library when it is called. */
 function loading<Name extends 'startServer' | 'startCluster'>(name: Name): (typeof library)[Name] {
   const start = async (...args: unknown[]) => Reflect.apply((await load())[name], undefined, args);
   return start as (typeof library)[Name];
-}
-
-/** @throws where `require` cannot load ES modules */
-function loadNow(): typeof library {
-  try {
-    return require('./index.js');
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'ERR_REQUIRE_ESM') throw cause;
-    const advice = "use (await import('kvorum')).defaultConfig";
-    throw new Error(`this Node.js cannot require defaultConfig: ${advice}`, { cause });
-  }
 }
 
 const kvorum: Pick<typeof library, 'startServer' | 'startCluster' | 'defaultConfig'> = {

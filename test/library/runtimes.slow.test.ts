@@ -1,0 +1,116 @@
+/** What Jest, Yarn and Bun do to the package, imitated. package/runtimes.full.test.ts runs the real ones. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { projectWithPackage } from '../promises/project.js';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
+import { repositoryRoot } from '../support/repository.js';
+
+/** The output of a program that must end cleanly. `preload` runs first, also in its threads and children. */
+async function run(t: TestContext, program: string, preload = ''): Promise<string> {
+  const [cwd, temporary] = [projectWithPackage(t), temporaryDirectory(t)];
+  writeFileSync(join(cwd, 'preload.cjs'), preload);
+  writeFileSync(join(cwd, 'main.cjs'), `(async () => {${program}})();`);
+  const environment = { TMPDIR: temporary, NODE_OPTIONS: '--require=./preload.cjs' };
+  const { stdout, ...end } = await runCommand(process.execPath, ['main.cjs'], { cwd, environment });
+  assert.deepEqual(end, { exitCode: 0, stderr: '' });
+  assert.deepEqual(readdirSync(temporary), []);
+  return stdout.trim();
+}
+
+/** Declares `sandboxed`, a `require` like Jest's: a context of its own, without ES modules or `import()`. */
+const SANDBOX = `
+  const [vm, fs, Module] = ['vm', 'fs', 'module'].map(require);
+  const parsingContext = vm.createContext();
+  const requireFrom = (parent) => (name) => {
+    if (name === 'node:module') return class extends Module { static createRequire = requireFrom; };
+    if (Module.isBuiltin(name)) return require(name);
+    const file = Module.createRequire(parent).resolve(name);
+    const module = { exports: {} };
+    const scope = { module, exports: module.exports, require: requireFrom(file), __filename: file };
+    vm.compileFunction(fs.readFileSync(file, 'utf8'), Object.keys(scope), { parsingContext })(...Object.values(scope));
+    return module.exports;
+  };
+  const sandboxed = requireFrom(__filename);
+`;
+
+test('a server starts from a sandbox, and its directory goes with the process', async (t) => {
+  const program = `${SANDBOX}
+    const { startServer, defaultConfig } = sandboxed('kvorum');
+    await (await startServer({ log: 'error' })).reset();
+    console.log(defaultConfig().name);
+  `;
+  assert.equal(await run(t, program), 'default');
+});
+
+test('each path has the exports that its types declare, however it is loaded', async (t) => {
+  const { exports } = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
+  const paths = Object.keys(exports).filter(
+    (path) => !['.', './*', './package.json'].includes(path),
+  );
+  const program = `${SANDBOX}
+    const { deepEqual } = require('node:assert/strict');
+    const root = require('node:url').pathToFileURL(require.resolve('kvorum/package.json'));
+    for (const path of ${JSON.stringify(paths)}) {
+      const entry = require('kvorum/package.json').exports[path];
+      const own = { ...(await import(new URL(entry.types.replace('.d.ts', '.js'), root))) };
+      deepEqual({ ...(await import('kvorum' + path.slice(1))) }, own);
+      for (const load of [require, sandboxed]) {
+        deepEqual(Object.keys(load('kvorum' + entry.require.slice(1))).sort(), Object.keys(own));
+      }
+    }
+  `;
+  await run(t, program);
+});
+
+test('data, snapshots and certificates are written without FileHandle.sync()', async (t) => {
+  const preload = `
+    const { promises } = require('node:fs');
+    const { open } = promises;
+    promises.open = async (...args) => Object.assign(await open(...args), { sync: null, datasync: null });
+  `;
+  const program = `
+    const execFile = require('node:util').promisify(require('node:child_process').execFile);
+    const kvorum = (...args) => execFile(process.execPath, [require.resolve('kvorum/bin/kvorum'), ...args]);
+    const etcd = await require('kvorum').startServer({ dataDir: 'data' });
+    await kvorum('snapshot', 'save', 'saved.db', '--dial-timeout=1m', '--endpoints=' + etcd.url);
+    await etcd.stop();
+    await kvorum('certs', 'create', 'm1=127.0.0.1');
+  `;
+  await run(t, program, preload);
+});
+
+test('the clock works without eventLoopUtilization()', async (t) => {
+  const program = `console.log((await import('kvorum/dist/src/base/clock.js')).systemClock.idleMs());`;
+  assert.equal(await run(t, program, 'performance.eventLoopUtilization = undefined;'), '0');
+});
+
+test('the thread for passwords does not keep the process alive', async (t) => {
+  const program = `
+    let isRunning = false;
+    process.on('worker', (thread) => {
+      isRunning = true;
+      thread.on('exit', () => { isRunning = false; });
+    });
+    const { url } = await require('kvorum').startServer();
+    await fetch(url + '/v3/auth/user/add', { method: 'POST', body: '{"name":"ann","password":"secret"}' });
+    process.once('beforeExit', () => console.log(isRunning));
+  `;
+  assert.equal(await run(t, program), 'true');
+});
+
+test('a member of a cluster that crashes is reported, also without a log', async (t) => {
+  const preload = `
+    require('node:worker_threads').parentPort?.on('message', ({ order }) => {
+      if (order === 'stop') throw new Error('planted');
+    });
+  `;
+  const program = `
+    process.removeAllListeners('warning').on('warning', ({ message }) => console.log(message));
+    const { members } = await require('kvorum').startCluster({ members: 1 });
+    await members[0].stop();
+  `;
+  assert.equal(await run(t, program, preload), "kvorum's member1 has failed: planted");
+});
