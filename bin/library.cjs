@@ -1,5 +1,6 @@
 /**
- * Loads the library from the server's bundle, where its ES modules do not work.
+ * Loads the library from the server's bundle. Its modules, one by one, take a second of CPU in each process and
+ * thread, and 15 under Yarn's Plug'n'Play. Also, `require` cannot load them under Jest or before Node.js 20.19.
  *
  * Jest runs each test file, and all that it imports, in a context of its own. The server cannot run there: Node's
  * errors, promises and buffers are not instances of that context's classes, and its `process` never emits `exit`.
@@ -9,34 +10,16 @@ const { runInThisContext } = require('node:vm');
 
 const main = runInThisContext('globalThis');
 
-exports.isSandboxed = main.Object !== Object;
-
-/** Jest replaces `node:module` by a subclass. That is the only way to the original before Node.js 20.16. */
-const nodeModule = () =>
-  main.process.getBuiltinModule?.('node:module') ?? Object.getPrototypeOf(require('node:module'));
+/** Jest replaces `createRequire`, but not `_load`. The `vm` pools of vitest replace the whole module. */
+const nodeModule = () => main.process.getBuiltinModule?.('node:module') ?? require('node:module');
 
 let library;
 
-/** The exports of a module that scripts/bundle-library.mjs lists. */
+/** The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy. */
 exports.fromBundle = (name) => {
-  if (exports.isSandboxed) {
-    const exported = nodeModule().createRequire(__filename)(__filename).fromBundle(name);
-    // A copy, so that a test can spy on it and no other file notices.
-    return { ...exported };
-  }
+  const isSandboxed = main.Object !== Object;
+  if (isSandboxed) return nodeModule()._load(__filename).fromBundle(name);
   const { compile, evaluate } = require('./bundled.cjs');
   library ??= evaluate(compile('kvorum')).library;
-  return library[name]();
-};
-
-/** What `require` returns for the module `name`, whose ES module is `dist/src/<path>`. */
-exports.requireModule = (name, path) => {
-  if (exports.isSandboxed) return exports.fromBundle(name);
-  try {
-    return require(`../dist/src/${path}`);
-  } catch (error) {
-    // Before Node.js 20.19, `require` cannot load ES modules.
-    if (error.code !== 'ERR_REQUIRE_ESM') throw error;
-    return exports.fromBundle(name);
-  }
+  return { ...library[name]() };
 };

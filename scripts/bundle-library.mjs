@@ -1,5 +1,5 @@
 // The files that `exports` in package.json names, for scripts/bundle-programs.mjs. Each passes on a module of
-// dist/src, or under Jest its copy in the bundle: bin/library.cjs says why.
+// the server's bundle: bin/library.cjs says why.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -16,19 +16,17 @@ const MODULES = Object.entries({
 
 /** An export of the bundle. With `require`, a module runs only when it is asked for, and at once. */
 export const DECLARE_LIBRARY = `export const library = {
+  member: () => require('./dist/src/library/member/run.js'),
   ${MODULES.map(([name, path]) => `${name}: () => require('./dist/src/${path}')`).join()}
 };`;
 
-const LOADER = "'../../../bin/library.cjs'";
+const load = (name) => `require('../../../bin/library.cjs').fromBundle('${name}')`;
 
-const commonEntry = (name, path) =>
-  `module.exports = require(${LOADER}).requireModule('${name}', '${path}');\n`;
+const commonEntry = (name) => `module.exports = ${load(name)};\n`;
 
-const moduleEntry = (name, path, exported) => `import { createRequire } from 'node:module';
-import * as own from '../../src/${path}';
-
-const { isSandboxed, fromBundle } = createRequire(import.meta.url)(${LOADER});
-export const { ${exported.join(', ')} } = isSandboxed ? fromBundle('${name}') : own;
+const moduleEntry = (name, exported) => `import { createRequire } from 'node:module';
+const require = createRequire(import.meta.url);
+export const { ${exported.join(', ')} } = ${load(name)};
 `;
 
 async function namesExportedBy(file) {
@@ -49,7 +47,7 @@ export async function writeEntries(root) {
   mkdirSync(directory, { recursive: true });
   for (const [name, path] of MODULES) {
     const exported = await namesExportedBy(join(root, 'dist', 'src', path));
-    writeFileSync(join(directory, `${name}.js`), moduleEntry(name, path, exported));
-    writeFileSync(join(directory, `${name}.cjs`), commonEntry(name, path));
+    writeFileSync(join(directory, `${name}.js`), moduleEntry(name, exported));
+    writeFileSync(join(directory, `${name}.cjs`), commonEntry(name));
   }
 }

@@ -55,10 +55,11 @@ test('each path has the exports that its types declare, however it is loaded', a
     const root = require('node:url').pathToFileURL(require.resolve('kvorum/package.json'));
     for (const path of ${JSON.stringify(paths)}) {
       const entry = require('kvorum/package.json').exports[path];
-      const own = { ...(await import(new URL(entry.types.replace('.d.ts', '.js'), root))) };
-      deepEqual({ ...(await import('kvorum' + path.slice(1))) }, own);
+      const names = Object.keys(await import(new URL(entry.types.replace('.d.ts', '.js'), root)));
+      const imported = { ...(await import('kvorum' + path.slice(1))) };
+      deepEqual(Object.keys(imported), names);
       for (const load of [require, sandboxed]) {
-        deepEqual(Object.keys(load('kvorum' + entry.require.slice(1))).sort(), Object.keys(own));
+        deepEqual(load('kvorum' + entry.require.slice(1)), imported);
       }
     }
   `;
