@@ -115,7 +115,10 @@ const LEADER_POLL_MS = 10;
 
 /** A member that ends before it answers is not the leader. */
 const leadershipOf = (member: ThreadedMember): Promise<RunningServer['leadership']> =>
-  member.leadership().catch(() => ({ isLeader: false, term: 0 }));
+  member.leadership().catch((error: unknown) => {
+    if (member.isServing) throw error;
+    return { isLeader: false, term: 0 };
+  });
 
 export class ThreadedCluster implements Cluster {
   readonly members: readonly ThreadedMember[];

@@ -115,3 +115,13 @@ test('a member of a cluster that crashes is reported, also without a log', async
   `;
   assert.equal(await run(t, program, preload), "kvorum's member1 has failed: planted");
 });
+
+test('leader() rejects with the error of asking a running member', async (t) => {
+  const program = `
+    const cluster = await require('kvorum').startCluster({ members: 1 });
+    require('node:worker_threads').Worker.prototype.postMessage = () => { throw new Error('planted'); };
+    await cluster.leader().catch(({ message }) => console.log(message));
+    await cluster.stop();
+  `;
+  assert.equal(await run(t, program), 'planted');
+});

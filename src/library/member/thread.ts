@@ -114,7 +114,9 @@ export class MemberThread {
     const { port1, port2 } = new MessageChannel();
     this.#send({ order, answer: port2 }, [port2]);
     const answer = await new Promise<MemberAnswer | undefined>((resolve) => {
-      port1.once('message', resolve).once('close', () => resolve(undefined));
+      // Not chained: on Deno, `once` returns nothing.
+      port1.once('message', resolve);
+      port1.once('close', () => resolve(undefined));
     });
     port1.close();
     if (answer === undefined) return this.#untilEnded();
