@@ -54,6 +54,15 @@ export class Workshop {
     });
   }
 
+  /** The registry that npm uses, for other package managers. From now on they trust what npm trusts. */
+  async shareRegistry(): Promise<string> {
+    const setting = async (name: string) =>
+      (await this.run(this.directory, 'npm', 'config', 'get', name)).stdout.trim();
+    const authorities = await setting('cafile');
+    if (existsSync(authorities)) this.environment.NODE_EXTRA_CA_CERTS = authorities;
+    return await setting('registry');
+  }
+
   /** The sorted names in a package. */
   async entriesOf(file: string): Promise<string[]> {
     return (await this.run(this.directory, 'tar', '-tzf', file)).stdout.trim().split('\n').sort();

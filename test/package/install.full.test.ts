@@ -100,12 +100,7 @@ test('a clone that was never built becomes a package', async (t) => {
 async function tryOtherManagers(t: TestContext, shop: Workshop, archive: string): Promise<void> {
   const tools = shop.project('tools');
   await shop.run(tools, 'npm', 'install', '--ignore-scripts', ...OTHER_MANAGERS);
-  // They use the registry that npm uses, and trust what it trusts.
-  const setting = async (name: string) =>
-    (await shop.run(tools, 'npm', 'config', 'get', name)).stdout.trim();
-  const registry = `--registry=${await setting('registry')}`;
-  const authorities = await setting('cafile');
-  if (existsSync(authorities)) shop.environment.NODE_EXTRA_CA_CERTS = authorities;
+  const registry = `--registry=${await shop.shareRegistry()}`;
   const store = join(shop.directory, 'store');
   const managers = {
     pnpm: [`--store-dir=${store}`, `--cache-dir=${store}`],
