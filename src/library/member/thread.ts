@@ -19,6 +19,8 @@ export class MemberThread {
   readonly ended: Promise<void>;
   readonly #worker: Worker;
   readonly #gate = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  /** Ends the wait for each open question. On Deno, a port does not close when the other side's thread ends. */
+  readonly #questions = new Map<MessagePort, () => void>();
   #isServing = false;
   #failure = new Error('the member has ended');
 
@@ -36,6 +38,7 @@ export class MemberThread {
     this.ended = new Promise((resolve) => {
       this.#worker.once('exit', () => {
         this.#isServing = false;
+        for (const giveUp of this.#questions.values()) giveUp();
         resolve();
       });
     });
@@ -114,10 +117,10 @@ export class MemberThread {
     const { port1, port2 } = new MessageChannel();
     this.#send({ order, answer: port2 }, [port2]);
     const answer = await new Promise<MemberAnswer | undefined>((resolve) => {
-      // Not chained: on Deno, `once` returns nothing.
       port1.once('message', resolve);
-      port1.once('close', () => resolve(undefined));
+      this.#questions.set(port1, () => resolve(undefined));
     });
+    this.#questions.delete(port1);
     port1.close();
     if (answer === undefined) return this.#untilEnded();
     if (answer.error !== undefined) throw answer.error;
