@@ -60,9 +60,6 @@ const COMPLAINT = /^.*(?:(?:\t|\\t)(?:warn|error|fatal|panic)\b|Warning\b|Error\
 const unexpectedIn = (text: string): string =>
   EXPECTED.reduce((rest, pattern) => rest.replace(pattern, ''), text).trim();
 
-/** These end their tests without the event `exit`, so a server that was not stopped leaves its directory. */
-const WITHOUT_EXIT = /vitest\.test|^deno test/;
-
 /** What a test does while a server runs. It gets the URL that the server has printed. */
 type Visit = (url: string) => Promise<void>;
 
@@ -109,7 +106,6 @@ export class UserProject {
     assert.deepEqual(await closed, [0, null], all());
     assert.equal(unexpectedIn(output.stderr), '');
     assert.deepEqual(unexpectedIn(output.stdout).match(COMPLAINT), null);
-    if (WITHOUT_EXIT.test([program, ...args].join(' '))) return all();
     assert.deepEqual(
       readdirSync(temporary).filter((name) => name.startsWith('kvorum-')),
       [],

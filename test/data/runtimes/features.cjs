@@ -26,6 +26,9 @@ async function withClient(hosts, use, auth) {
 const write = (url, auth) => withClient(url, (client) => client.put('key').value('value'), auth);
 const read = (url) => withClient(url, (client) => client.get('key').string());
 
+/** Lets a server end with the process, except where docs/library.md asks for `stop()`. */
+const leave = (etcd) => (process.env.VITEST || process.versions.deno) && etcd.stop();
+
 module.exports = (test, { kvorum, embed, config, clock, logger }) => {
   const start = (flags, dataDir) => kvorum.startServer({ log: 'warn', flags, dataDir });
 
@@ -49,7 +52,7 @@ module.exports = (test, { kvorum, embed, config, clock, logger }) => {
     await write(etcd.url, { username: 'root', password: 'secret' });
     await etcd.reset();
     assert.equal(await read(etcd.url), null);
-    // It is not stopped: neither the server nor its thread for passwords may keep the process alive.
+    await leave(etcd);
   });
 
   test('keys are counted in the background', async () => {
@@ -94,11 +97,12 @@ module.exports = (test, { kvorum, embed, config, clock, logger }) => {
   });
 
   test('a start that fails says why', async () => {
-    // This server is left to end with the process.
-    const port = Number(new URL((await start()).url).port);
+    const etcd = await start();
+    const port = Number(new URL(etcd.url).port);
     await assert.rejects(kvorum.startServer({ port }), /address already in use/);
     await assert.rejects(start({ 'max-txn-ops': 'many' }), config.StartError);
     await assert.rejects(kvorum.startCluster({ members: 1, flags: { 'max-txn-ops': 'many' } }), /max-txn-ops/);
+    await leave(etcd);
   });
 
   test('a member of a cluster restarts', async () => {
