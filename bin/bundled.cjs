@@ -51,9 +51,9 @@ exports.compile = (name) => {
 };
 
 /** What a compiled script exports. */
-exports.evaluate = (script) => {
+exports.evaluate = (script, load = require) => {
   const module = { exports: {} };
-  script.runInThisContext()(module.exports, require, module, fileOf('program'), DIRECTORY);
+  script.runInThisContext()(module.exports, load, module, fileOf('program'), DIRECTORY);
   return module.exports;
 };
 

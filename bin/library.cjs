@@ -6,6 +6,7 @@
  * errors, promises and buffers are not instances of that context's classes, and its `process` never emits `exit`.
  * So the server runs in Node's main context, and all test files of a process share its code.
  */
+const { isBuiltin } = require('node:module');
 const { runInThisContext } = require('node:vm');
 
 const main = runInThisContext('globalThis');
@@ -13,13 +14,42 @@ const main = runInThisContext('globalThis');
 /** Jest replaces `createRequire`, but not `_load`. The `vm` pools of vitest replace the whole module. */
 const nodeModule = () => main.process.getBuiltinModule?.('node:module') ?? require('node:module');
 
-let library;
+const copies = new Map();
+
+/**
+ * Gives the bundle copies of Node's modules, as `import` would. Tests replace their functions with mocks, which
+ * must not reach the server.
+ */
+function requireUnmocked(name) {
+  const original = require(name);
+  // Classes such as that of `events`, and `process`, cannot be copied.
+  if (!isBuiltin(name) || original.constructor !== Object) return original;
+  if (!copies.has(original)) copies.set(original, copyOf(original));
+  return copies.get(original);
+}
+requireUnmocked.resolve = require.resolve;
+
+/** Calls no getter: some print a warning. */
+function copyOf(original) {
+  const properties = Object.getOwnPropertyDescriptors(original);
+  for (const property of Object.values(properties)) {
+    if (property.get) property.get = property.get.bind(original);
+  }
+  return Object.defineProperties({}, properties);
+}
+
+function createLoader() {
+  const { compile, evaluate } = require('./bundled.cjs');
+  // Now, since the first start may be in a test that has mocked these.
+  for (const name of ['fs', 'fs/promises', 'os', 'path']) requireUnmocked(`node:${name}`);
+  let library;
+  return (name) => {
+    library ??= evaluate(compile('kvorum'), requireUnmocked).library;
+    return { ...library[name]() };
+  };
+}
+
+const isSandboxed = main.Object !== Object;
 
 /** The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy. */
-exports.fromBundle = (name) => {
-  const isSandboxed = main.Object !== Object;
-  if (isSandboxed) return nodeModule()._load(__filename).fromBundle(name);
-  const { compile, evaluate } = require('./bundled.cjs');
-  library ??= evaluate(compile('kvorum')).library;
-  return { ...library[name]() };
-};
+exports.fromBundle = isSandboxed ? nodeModule()._load(__filename).fromBundle : createLoader();

@@ -21,7 +21,7 @@ export interface Clock {
 
 // Keep the original functions. If a test later replaces them with fake timers, a server in the same process
 // is not affected.
-const { setTimeout, clearTimeout, setImmediate } = globalThis;
+const { setTimeout, clearTimeout, setImmediate, performance } = globalThis;
 
 /** With longer delays, Node's timers fire at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1;

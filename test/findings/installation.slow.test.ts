@@ -73,7 +73,7 @@ test('a member goes on without its installation', async (t) => {
 
 test('a member that loads files later reports that they are of another version', async (t) => {
   const home = install(t, 'dist/src');
-  // As after tsc alone: the program runs from dist/src, as the library does.
+  // As after tsc alone: the program runs from dist/src.
   writeFileSync(join(home, 'dist', '.tsbuildinfo'), '');
   const member = await startMember(t, { program: programAt(join(home, 'bin', 'etcd')) });
   assert.doesNotMatch(await httpText(member, '/findings'), /installation_changed/);

@@ -1,7 +1,7 @@
 /** Clusters in the process of a test: members that stop, hang and come back. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startCluster } from '../../src/library/index.js';
+import { startCluster } from 'kvorum';
 import type { Cleanup } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 

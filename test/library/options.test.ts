@@ -1,8 +1,8 @@
 /** What the library makes of its arguments, before anything is started. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { defaultConfig, startCluster, startServer } from 'kvorum';
 import * as embed from '../../src/embed/index.js';
-import { defaultConfig, startCluster, startServer } from '../../src/library/index.js';
 
 function warningsOf(t: TestContext): string[] {
   const warnings: string[] = [];

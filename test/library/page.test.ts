@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startServer } from '../../src/library/index.js';
+import { startServer } from 'kvorum';
 import { freePorts } from '../support/ports.js';
 
 test('a server inside this process serves its page, through which nothing can be written', async () => {

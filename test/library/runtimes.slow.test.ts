@@ -125,3 +125,40 @@ test('leader() rejects with the error of asking a running member', async (t) => 
   `;
   assert.equal(await run(t, program), 'planted');
 });
+
+for (const load of ['require', 'await import', 'sandboxed']) {
+  test(`mocks of Node's modules after ${load}() do not reach the server`, async (t) => {
+    const program = `${SANDBOX}
+      const { startServer } = ${load}('kvorum');
+      const mock = () => { throw new Error('mocked'); };
+      Object.assign(fs.promises, { mkdir: mock, readdir: mock, open: mock, rm: mock });
+      fs.mkdtempSync = fs.write = require('node:os').tmpdir = mock;
+      const etcd = await startServer({ log: 'error' });
+      await etcd.reset();
+      await etcd.stop();
+      console.log('stopped');
+    `;
+    assert.equal(await run(t, program), 'stopped');
+  });
+}
+
+test('fake timers that end before the first start are not kept', async (t) => {
+  const program = `
+    const real = { setTimeout, setInterval, setImmediate };
+    for (const name in real) globalThis[name] = () => ({ unref() {} });
+    const { startServer } = require('kvorum');
+    Object.assign(globalThis, real);
+    await (await startServer()).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test('the clock works after fake timers have replaced `performance`', async (t) => {
+  const program = `
+    const { systemClock } = await import('kvorum/dist/src/base/clock.js');
+    globalThis.performance = { eventLoopUtilization() {} };
+    console.log(typeof systemClock.idleMs());
+  `;
+  assert.equal(await run(t, program), 'number');
+});

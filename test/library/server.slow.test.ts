@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Etcd3 } from 'etcd3';
-import { startServer } from '../../src/library/index.js';
+import { startServer } from 'kvorum';
 import { Auth, Cluster, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';

@@ -13,7 +13,7 @@ import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 import { sized } from '../support/size.js';
 
-const LIBRARY = pathToFileURL(join(repositoryRoot, 'dist/src/library/index.js')).href;
+const LIBRARY = pathToFileURL(join(repositoryRoot, 'dist/programs/library/index.js')).href;
 const CENSUS = new URL('../support/census.js', import.meta.url);
 /** Of five servers each. */
 const ROUNDS = sized({ quick: 1, full: 7 });

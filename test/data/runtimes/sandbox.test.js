@@ -5,10 +5,13 @@ test('fake timers, mocks and a new registry of modules do not reach the server',
   jest.useFakeTimers();
   jest.resetModules();
   jest.doMock('node:fs/promises', () => ({}));
+  const mkdir = jest.spyOn(require('node:fs').promises, 'mkdir').mockResolvedValue();
   const etcd = await require('kvorum').startServer({ log: 'warn' });
   await etcd.reset();
   await etcd.stop();
   expect(jest.getTimerCount()).toBe(0);
+  expect(mkdir).not.toHaveBeenCalled();
+  mkdir.mockRestore();
 });
 
 test('Jest recognises errors', async () => {
