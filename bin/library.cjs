@@ -29,11 +29,15 @@ function requireUnmocked(name) {
 }
 requireUnmocked.resolve = require.resolve;
 
-/** Calls no getter: some print a warning. */
+/** Of node:test, Jest, vitest or Sinon. */
+const isMock = (value) => typeof value === 'function' && Boolean(value.mock ?? value.isSinonProxy);
+
+/** Calls no getter, since some print a warning. A mock is not copied, or it would outlast its test. */
 function copyOf(original) {
   const properties = Object.getOwnPropertyDescriptors(original);
-  for (const property of Object.values(properties)) {
+  for (const [name, property] of Object.entries(properties)) {
     if (property.get) property.get = property.get.bind(original);
+    if (isMock(property.value)) properties[name] = { enumerable: true, get: () => original[name] };
   }
   return Object.defineProperties({}, properties);
 }
@@ -41,7 +45,8 @@ function copyOf(original) {
 function createLoader() {
   const { compile, evaluate } = require('./bundled.cjs');
   // Now, since the first start may be in a test that has mocked these.
-  for (const name of ['fs', 'fs/promises', 'os', 'path']) requireUnmocked(`node:${name}`);
+  for (const name of ['crypto', 'fs', 'fs/promises', 'net', 'os', 'path', 'util', 'worker_threads'])
+    requireUnmocked(`node:${name}`);
   let library;
   return (name) => {
     library ??= evaluate(compile('kvorum'), requireUnmocked).library;

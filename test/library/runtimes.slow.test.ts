@@ -132,7 +132,7 @@ for (const load of ['require', 'await import', 'sandboxed']) {
       const { startServer } = ${load}('kvorum');
       const mock = () => { throw new Error('mocked'); };
       Object.assign(fs.promises, { mkdir: mock, readdir: mock, open: mock, rm: mock });
-      fs.mkdtempSync = fs.write = require('node:os').tmpdir = mock;
+      fs.mkdtempSync = fs.write = require('node:os').tmpdir = require('node:crypto').createHash = mock;
       const etcd = await startServer({ log: 'error' });
       await etcd.reset();
       await etcd.stop();
@@ -141,6 +141,18 @@ for (const load of ['require', 'await import', 'sandboxed']) {
     assert.equal(await run(t, program), 'stopped');
   });
 }
+
+test('a mock that ends before the first start is not kept', async (t) => {
+  const program = `
+    const { mock } = require('node:test');
+    mock.method(require('node:fs').promises, 'mkdir', async () => {});
+    const { startServer } = require('kvorum');
+    mock.restoreAll();
+    await (await startServer()).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
 
 test('fake timers that end before the first start are not kept', async (t) => {
   const program = `
