@@ -119,6 +119,7 @@ export const AREAS = {
   'test/data/golden': ['cli/golden', 'compat/golden-http', 'http/metrics'],
   'test/data/http2-sessions': ['transport/http2/fuzz'],
   'test/data/peer-traffic': ['peer'],
+  'test/data/runtimes': ['library'],
   ui: ['ui'],
 };
 
