@@ -11,7 +11,7 @@ const MAX_TIMES = 24;
  * while unary calls are in progress. Returns a function that cancels this.
  */
 export function startDrainTimer(
-  clock: Pick<Clock, 'setTimeout'>,
+  clock: Pick<Clock, 'setTimeout' | 'setImmediate'>,
   {
     timeoutMs,
     hasPendingCalls,
@@ -19,10 +19,17 @@ export function startDrainTimer(
   callback: () => void,
 ): () => void {
   let times = 0;
+  let isCancelled = false;
   const check = (): void => {
-    if (++times < MAX_TIMES && hasPendingCalls()) cancel = clock.setTimeout(check, timeoutMs);
+    if (isCancelled) return;
+    if (++times < MAX_TIMES && hasPendingCalls()) cancel = wait();
     else callback();
   };
-  let cancel = clock.setTimeout(check, timeoutMs);
-  return () => cancel();
+  // After a pause of the process, timers run before sockets are read. Requests that arrived meanwhile must count too.
+  const wait = (): (() => void) => clock.setTimeout(() => clock.setImmediate(check), timeoutMs);
+  let cancel = wait();
+  return () => {
+    isCancelled = true;
+    cancel();
+  };
 }

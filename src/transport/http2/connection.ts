@@ -201,6 +201,10 @@ export class Connection implements Flushable {
     return this.#streams.isAnswering || this.#output.heldBytes > 0;
   }
 
+  get partialRequestBytes(): number {
+    return this.#streams.partialRequestBytes;
+  }
+
   #askToReconnect(): void {
     if (this.#isEnding || this.#isDrainPingSent) return;
     this.#isDrainPingSent = true;

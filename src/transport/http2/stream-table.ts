@@ -90,6 +90,12 @@ export class StreamTable implements StreamHost {
     return this.all().some((stream) => stream.isOver && !stream.isSendClosed);
   }
 
+  /** What has been received of incomplete requests. Streams such as watches do not count, since they never complete. */
+  get partialRequestBytes(): number {
+    const partial = this.all().filter((stream) => stream.isAnswer && !stream.isRemoteClosed);
+    return partial.reduce((sum, stream) => sum + stream.bodyBytes, 0);
+  }
+
   /** Reports the memory that the connection uses for its client. */
   countMemory(): void {
     const { memory, sender, output } = this.#dependencies;

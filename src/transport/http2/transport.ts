@@ -132,8 +132,14 @@ class SocketTransport implements GrpcTransport {
     for (const connection of [...this.#connections]) connection.drain();
     // The calls may also be those of other connections, such as the JSON gateway's.
     if (this.#connections.size > 0 || hasPendingCalls()) {
-      const isAtWork = (): boolean =>
-        hasPendingCalls() || [...this.#connections].some((connection) => connection.isAnswering);
+      let partialBytes = this.#partialRequestBytes();
+      const isAtWork = (): boolean => {
+        const before = partialBytes;
+        partialBytes = this.#partialRequestBytes();
+        const isReceiving = partialBytes > 0 && partialBytes !== before;
+        const isAnswering = [...this.#connections].some((connection) => connection.isAnswering);
+        return isReceiving || hasPendingCalls() || isAnswering;
+      };
       await new Promise<void>((resolve) => {
         const options = { timeoutMs, hasPendingCalls: isAtWork };
         const cancel = startDrainTimer(this.#clock, options, resolve);
@@ -145,6 +151,10 @@ class SocketTransport implements GrpcTransport {
       });
     }
     this.close();
+  }
+
+  #partialRequestBytes(): number {
+    return [...this.#connections].reduce((sum, each) => sum + each.partialRequestBytes, 0);
   }
 
   #closed(connection: Connection): void {

@@ -3,11 +3,20 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Flag, FrameType } from '../../../src/transport/http2/protocol.js';
 import { createHttp2Transport } from '../../../src/transport/index.js';
 import { ManualClock } from '../../support/manual-clock.js';
-import { RawClient, requestWith } from './raw-client.js';
-import { listenFor, strictLogger, TRANSPORT_OPTIONS, testMethods, Witness } from './service.js';
+import { message, RawClient, requestWith } from './raw-client.js';
+import {
+  listenFor,
+  serveGrpcJs,
+  serveHttp2,
+  strictLogger,
+  TRANSPORT_OPTIONS,
+  testMethods,
+  Witness,
+} from './service.js';
 
 const LATE = requestWith({ ':path': '/test.Echo/Late' });
 const isPing = ({ type }: { type: number }): boolean => type === FrameType.ping;
@@ -29,8 +38,8 @@ class HeldWrite {
   }
 }
 
-/** A server that drains; its only client waits for an answer, whose write is in progress. */
-async function answerWhileDraining(context: TestContext, drainMs = 60_000) {
+/** A server with a manual clock, its only client, and the server's end of their connection. */
+async function serveOneClient(context: TestContext) {
   const clock = new ManualClock();
   const witness = new Witness();
   const dependencies = { clock, logger: strictLogger };
@@ -40,6 +49,12 @@ async function answerWhileDraining(context: TestContext, drainMs = 60_000) {
   const client = await RawClient.open(await listenFor(transport, context, server));
   context.after(() => client.close());
   const [socket] = (await connected) as [Socket];
+  return { clock, witness, transport, client, socket };
+}
+
+/** A server that drains; its only client waits for an answer, whose write is in progress. */
+async function answerWhileDraining(context: TestContext, drainMs = 60_000) {
+  const { clock, witness, transport, client, socket } = await serveOneClient(context);
   const errors: Error[] = [];
   socket.on('error', (error) => errors.push(error));
   client.call(1, 'x', LATE);
@@ -79,5 +94,72 @@ describe('the last answer before a connection is closed', () => {
     clock.advance(10_000);
     write.release();
     assert.equal((await client.reply(1)).fields['grpc-status'], '0');
+  });
+});
+
+describe('a request that is on its way when the time for disconnecting is over', () => {
+  const request = message('x'.repeat(100));
+
+  /** A server that drains, and a call whose request arrives one byte at each step of 300 ms. */
+  async function trickleWhileDraining(context: TestContext, fields = requestWith({})) {
+    const { clock, transport, client, socket } = await serveOneClient(context);
+    client.headers(1, fields);
+    await client.sync();
+    void transport.drain(300);
+    let sentBytes = 0;
+    const step = async (bytes = 1): Promise<void> => {
+      const heard = once(socket, 'data');
+      client.data(1, request.subarray(sentBytes, sentBytes + bytes), 0);
+      sentBytes += bytes;
+      await heard;
+      clock.advance(300);
+      await nextTurn();
+    };
+    return { client, socket, step };
+  }
+
+  for (const [name, serve] of Object.entries({ http2: serveHttp2, 'grpc-js': serveGrpcJs })) {
+    it(`is answered if it arrived during a pause of the process (${name})`, async (context) => {
+      const { port, transport } = await serve(context);
+      const client = await RawClient.open(port);
+      context.after(() => client.close());
+      client.headers(1);
+      await client.sync();
+      // After this phase of the event loop, timers run before sockets are read.
+      await nextTurn();
+      void transport.drain(5);
+      client.data(1, request);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      assert.equal((await client.reply(1)).fields['grpc-status'], '0');
+    });
+  }
+
+  it('is answered if it arrives slowly', async (context) => {
+    const { client, socket, step } = await trickleWhileDraining(context);
+    for (let steps = 0; steps < 10 && !socket.destroyed; steps++) await step();
+    client.data(1, request.subarray(10));
+    assert.equal((await client.reply(1)).fields['grpc-status'], '0');
+  });
+
+  it('is given up when it stalls', async (context) => {
+    const { socket, step } = await trickleWhileDraining(context);
+    await step();
+    assert.equal(socket.destroyed, false);
+    await step(0);
+    assert.equal(socket.destroyed, true);
+  });
+
+  it('is not waited for without end', async (context) => {
+    const { socket, step } = await trickleWhileDraining(context);
+    let steps = 0;
+    for (; !socket.destroyed; steps++) await step();
+    assert.equal(steps, 24);
+  });
+
+  it('is not waited for on a stream such as a watch', async (context) => {
+    const chat = requestWith({ ':path': '/test.Echo/Chat' });
+    const { socket, step } = await trickleWhileDraining(context, chat);
+    await step();
+    assert.equal(socket.destroyed, true);
   });
 });
