@@ -30,6 +30,12 @@ const NAMES = ['m1', 'm2', 'm3'];
 /** What is said of a server that ends, and of one that has just begun: the same request goes elsewhere. */
 const UNAVAILABLE = 14;
 
+/**
+ * What grpc-js reports if a connection is reset after a GOAWAY. etcd 3.4 now and then ends so, because it closes
+ * connections with unread requests. From kvorum, this is a fault.
+ */
+const RESET_AFTER_GOAWAY = 'Received RST_STREAM with code 0 (Call ended without gRPC status)';
+
 /** Releases that start in a cluster of this one, perhaps after a downgrade. */
 const WITHIN_REACH = ['3.6', '3.7', '3.8'];
 
@@ -43,18 +49,37 @@ async function placesIn(directory: string): Promise<Place[]> {
   }));
 }
 
+/** A member from its start to its end. */
+interface Run {
+  readonly member: Member;
+  readonly program: Program;
+  isToldToStop: boolean;
+}
+
+function runOf(place: Place, program: Program, flags: readonly string[]): Run {
+  return { member: new Member({ ...place, program, flags }), program, isToldToStop: false };
+}
+
+/** Whether an error says only that the member has ended or just begun. */
+function isRestart(error: GrpcError, run: Run | undefined): boolean {
+  const isStoppedEtcd = run?.isToldToStop === true && run.program.label !== serverUnderTest().label;
+  return error.code === UNAVAILABLE || (isStoppedEtcd && error.details === RESET_AFTER_GOAWAY);
+}
+
 /** Puts one number after the other, at whichever member answers, until it is told to end. */
 class Writer {
   readonly refusals = new Set<string>();
   #longestGapMs = 0;
   written = 0;
   readonly #clients: readonly EtcdClient[];
+  readonly #runs: readonly Run[];
   readonly #key: string;
   #isEnding = false;
   readonly #ended: Promise<void>;
 
-  constructor(clients: readonly EtcdClient[], key: string) {
+  constructor(clients: readonly EtcdClient[], runs: readonly Run[], key: string) {
     this.#clients = clients;
+    this.#runs = runs;
     this.#key = key;
     this.#ended = this.#write();
   }
@@ -74,6 +99,7 @@ class Writer {
   async #write(): Promise<void> {
     let answeredMs = performance.now();
     for (let at = 0; !this.#isEnding; ) {
+      const run = this.#runs[at % this.#runs.length];
       try {
         const client = this.#clients[at % this.#clients.length];
         await client?.put(this.#key, `${this.written + 1}`);
@@ -82,7 +108,7 @@ class Writer {
         answeredMs = performance.now();
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
-        if (error.code !== UNAVAILABLE) this.refusals.add(error.message);
+        if (!isRestart(error, run)) this.refusals.add(`${run?.program.label}: ${error.message}`);
         at++;
       }
     }
@@ -131,17 +157,17 @@ class WrittenCluster {
   readonly clients: readonly EtcdClient[];
   readonly #test: TestContext;
   readonly #places: Place[];
-  readonly #members: Member[];
+  readonly #runs: Run[];
   readonly #flags: readonly string[];
   readonly #writers: readonly (readonly [key: string, writer: Writer])[];
 
-  private constructor(test: TestContext, places: Place[], members: Member[], flags: string[]) {
+  private constructor(test: TestContext, places: Place[], runs: Run[], flags: string[]) {
     this.#test = test;
     this.#places = places;
-    this.#members = members;
+    this.#runs = runs;
     this.#flags = flags;
-    this.clients = members.map((member) => clientOf(test, member.clientAddress));
-    this.#writers = ['a', 'b', 'c'].map((key) => [key, new Writer(this.clients, key)]);
+    this.clients = runs.map(({ member }) => clientOf(test, member.clientAddress));
+    this.#writers = ['a', 'b', 'c'].map((key) => [key, new Writer(this.clients, runs, key)]);
     test.after(() => Promise.all(this.#writers.map(([, writer]) => writer.end())));
   }
 
@@ -153,12 +179,12 @@ class WrittenCluster {
     const places = await placesIn(temporaryDirectory(test));
     const cluster = places.map((place) => `${place.name}=http://127.0.0.1:${place.peerPort}`);
     const flags = [`--initial-cluster=${cluster}`, ...more];
-    const members = places.map((place) => new Member({ ...place, program, flags }));
+    const runs = places.map((place) => runOf(place, program, flags));
     test.after(async () => {
-      for (const member of members) await member.kill();
+      for (const { member } of runs) await member.kill();
     });
-    await Promise.all(members.map((member) => member.start()));
-    return new WrittenCluster(test, places, members, flags);
+    await Promise.all(runs.map(({ member }) => member.start()));
+    return new WrittenCluster(test, places, runs, flags);
   }
 
   /** Stops one member after the other, and starts another program on its directory, or on the one that `prepare` makes. */
@@ -167,11 +193,14 @@ class WrittenCluster {
     prepare = async (dataDirectory: string): Promise<string> => dataDirectory,
   ): Promise<void> {
     for (const [at, place] of this.#places.entries()) {
-      await this.#members[at]?.stop();
+      const old = this.#runs[at];
+      assert.ok(old !== undefined);
+      old.isToldToStop = true;
+      await old.member.stop();
       const dataDirectory = await prepare(place.dataDirectory);
-      const member = new Member({ ...place, dataDirectory, program: next, flags: this.#flags });
-      this.#members[at] = member;
-      await member.start();
+      const run = runOf({ ...place, dataDirectory }, next, this.#flags);
+      this.#runs[at] = run;
+      await run.member.start();
       const before = this.#writers.map(([, { written }]) => written);
       await until(() =>
         this.#writers.every(([, { written }], index) => written > (before[index] ?? 0) + 5),
