@@ -100,7 +100,7 @@ describe('the last answer before a connection is closed', () => {
 describe('a request that is on its way when the time for disconnecting is over', () => {
   const request = message('x'.repeat(100));
 
-  /** A server that drains, and a call whose request arrives one byte at each step of 300 ms. */
+  /** A server that drains, and a call whose request arrives in steps of 300 ms. */
   async function trickleWhileDraining(context: TestContext, fields = requestWith({})) {
     const { clock, transport, client, socket } = await serveOneClient(context);
     client.headers(1, fields);
@@ -134,18 +134,20 @@ describe('a request that is on its way when the time for disconnecting is over',
     });
   }
 
-  it('is answered if it arrives slowly', async (context) => {
+  it('is answered if it arrives slowly, with gaps as after a lost packet', async (context) => {
     const { client, socket, step } = await trickleWhileDraining(context);
-    for (let steps = 0; steps < 10 && !socket.destroyed; steps++) await step();
-    client.data(1, request.subarray(10));
+    for (let steps = 0; steps < 12 && !socket.destroyed; steps++)
+      await step(steps % 4 === 3 ? 1 : 0);
+    client.data(1, request.subarray(3));
     assert.equal((await client.reply(1)).fields['grpc-status'], '0');
   });
 
   it('is given up when it stalls', async (context) => {
     const { socket, step } = await trickleWhileDraining(context);
-    await step();
-    assert.equal(socket.destroyed, false);
-    await step(0);
+    for (const bytes of [1, 0, 0, 0, 0]) {
+      assert.equal(socket.destroyed, false);
+      await step(bytes);
+    }
     assert.equal(socket.destroyed, true);
   });
 
