@@ -24,7 +24,7 @@ export interface GrpcTransport {
   /**
    * Asks all clients to disconnect: calls in progress are finished, and no new ones accepted. Resolves when
    * all connections are closed. This takes at most `timeoutMs`, or a multiple of it while `hasPendingCalls` reports
-   * unfinished unary calls, or their requests or answers are in transit.
+   * unfinished unary calls.
    */
   drain(timeoutMs: number, hasPendingCalls?: () => boolean): Promise<void>;
 }

@@ -183,23 +183,3 @@ test('clients that cancel a call at its deadline did not get an answer in time',
   assert.equal(messagesSent, 0);
   assert.equal(calls.lateWrites, 2);
 });
-
-test('a call that can be cancelled is pending, unless it waits for a lock or an election', () => {
-  const receiver = { message() {}, halfClosed() {}, drained() {}, closed() {} };
-  for (const [path, isPending] of Object.entries({
-    '/etcdserverpb.KV/Put': true,
-    '/v3lockpb.Lock/Unlock': true,
-    '/v3lockpb.Lock/Lock': false,
-    '/v3electionpb.Election/Campaign': false,
-  })) {
-    const { calls } = create();
-    const [method] = calls.count([
-      { kind: 'server', isUnaryForClients: true, path, open: () => receiver },
-    ]);
-    assert.ok(method?.kind === 'server');
-    const opened = method.open({ ...CONTEXT, write: () => true, end() {} });
-    assert.equal(calls.hasPendingCalls, isPending, path);
-    opened.closed();
-    assert.equal(calls.hasPendingCalls, false, path);
-  }
-});

@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { TcpProxy } from '../peer/support/tcp-proxy.js';
@@ -80,25 +79,4 @@ test('a write that a member refuses unread is sent once more', async (context) =
   refusals = 100;
   await assert.rejects(client.put('key', 'value'), new GrpcError(14, 'Stream refused by server'));
   assert.equal(calls, 4);
-});
-
-test('a proxy that stops waits for the answer of a slow member', async (context) => {
-  const member = createServer();
-  await once(member.listen(0, '127.0.0.1'), 'listening');
-  context.after(() => member.close());
-  const { port } = member.address() as AddressInfo;
-  const proxy = await proxyFor(context, [`127.0.0.1:${port}`]);
-  const client = new EtcdClient(proxy.address);
-  context.after(() => client.close());
-  const stopAndAnswer = async (): Promise<void> => {
-    const [stream] = await once(member, 'stream');
-    const stopped = proxy.stop();
-    // Longer than the proxy waits for clients without calls.
-    await sleep(700);
-    stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
-    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-    stream.end(Buffer.alloc(5));
-    await stopped;
-  };
-  await Promise.all([stopAndAnswer(), assert.doesNotReject(client.put('key', 'value'))]);
 });

@@ -35,8 +35,6 @@ const MAX_VERSIONS = 64;
 const VERSION_FORMAT = /^[\w.+-]{1,32}$/;
 /** The frequent methods that propose an entry for the log. */
 const PROPOSING = new Set(['Put', 'DeleteRange', 'Txn', 'Compact', 'LeaseGrant', 'LeaseRevoke']);
-/** The unary methods that wait for another client, without a time limit. */
-const UNBOUNDED = new Set(['Lock', 'Campaign']);
 
 /** Counters for the calls of one method. */
 export interface MethodCalls {
@@ -78,7 +76,7 @@ export class RpcCalls {
   lateWrites = 0;
   /** Calls by the client's API version; the key starts with the type of the call. */
   readonly byClientVersion = new Map<string, { count: number }>();
-  /** Excludes {@link UNBOUNDED}. */
+  /** Excludes methods that may wait without a limit, such as `Lock`. */
   readonly #unaryCalls: MethodCalls[] = [];
   readonly #options: RpcCallOptions;
   readonly #dependencies: RpcCallDependencies;
@@ -117,7 +115,7 @@ export class RpcCalls {
   count(methods: readonly RpcMethod[]): RpcMethod[] {
     return methods.map((method) => {
       const calls = this.#register(method);
-      if (calls.type === 'unary' && !UNBOUNDED.has(calls.method)) this.#unaryCalls.push(calls);
+      if (method.kind === 'unary') this.#unaryCalls.push(calls);
       return method.kind === 'unary' ? this.#unary(method, calls) : this.#stream(method, calls);
     });
   }

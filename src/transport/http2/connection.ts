@@ -196,13 +196,22 @@ export class Connection implements Flushable {
     this.flush();
   }
 
+  /**
+   * Before the connection is cut off: names the calls that were not processed, so that the client can repeat them
+   * elsewhere. It would otherwise see only a reset, which grpc-js reports as an internal error.
+   */
+  refuseUnprocessed(): void {
+    if (this.#isEnding) return;
+    for (const stream of this.#streams.all()) {
+      if (stream.awaitsRequest) this.#streams.reset(stream, ErrorCode.refusedStream);
+    }
+    this.#beginDraining();
+    this.flush();
+  }
+
   /** Whether an answer is not completely sent yet. */
   get isAnswering(): boolean {
     return this.#streams.isAnswering || this.#output.heldBytes > 0;
-  }
-
-  get partialRequestBytes(): number {
-    return this.#streams.partialRequestBytes;
   }
 
   #askToReconnect(): void {

@@ -90,12 +90,6 @@ export class StreamTable implements StreamHost {
     return this.all().some((stream) => stream.isOver && !stream.isSendClosed);
   }
 
-  /** The size of incomplete requests so far, with one byte for their headers. Streams such as watches do not count. */
-  get partialRequestBytes(): number {
-    const partial = this.all().filter((stream) => stream.isAnswer && !stream.isRemoteClosed);
-    return partial.reduce((sum, stream) => sum + 1 + stream.bodyBytes, 0);
-  }
-
   /** Reports the memory that the connection uses for its client. */
   countMemory(): void {
     const { memory, sender, output } = this.#dependencies;

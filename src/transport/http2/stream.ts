@@ -98,6 +98,11 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     return this.#isOver;
   }
 
+  /** Whether the call still waits for its only request, so that no handler knows of it. */
+  get awaitsRequest(): boolean {
+    return this.isAnswer && !this.#hasMessage && !this.#isOver;
+  }
+
   /** Starts the call; the headers are complete. */
   start(): void {
     if (this.head.method?.kind === 'bidi') this.#open();

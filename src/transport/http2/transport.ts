@@ -40,8 +40,6 @@ export interface Http2TransportDependencies {
 const DEADLINE_TICK_MS = 10;
 /** Maximum delay of a connection's timeouts; shorter timeouts use a shorter tick. */
 const MAX_TIMER_TICK_MS = 1000;
-/** A drain gives up on requests that have not grown in so many of its periods. One lost packet can cost several. */
-const MAX_QUIET_PERIODS = 4;
 
 /** Our own implementation of HTTP/2 and gRPC on sockets. */
 export function createHttp2Transport(
@@ -134,16 +132,8 @@ class SocketTransport implements GrpcTransport {
     for (const connection of [...this.#connections]) connection.drain();
     // The calls may also be those of other connections, such as the JSON gateway's.
     if (this.#connections.size > 0 || hasPendingCalls()) {
-      let partialBytes = this.#partialRequestBytes();
-      let quietPeriods = 0;
-      const isAtWork = (): boolean => {
-        const before = partialBytes;
-        partialBytes = this.#partialRequestBytes();
-        quietPeriods = partialBytes === before ? quietPeriods + 1 : 0;
-        const isReceiving = partialBytes > 0 && quietPeriods < MAX_QUIET_PERIODS;
-        const isAnswering = [...this.#connections].some((connection) => connection.isAnswering);
-        return isReceiving || hasPendingCalls() || isAnswering;
-      };
+      const isAtWork = (): boolean =>
+        hasPendingCalls() || [...this.#connections].some((connection) => connection.isAnswering);
       await new Promise<void>((resolve) => {
         const options = { timeoutMs, hasPendingCalls: isAtWork };
         const cancel = startDrainTimer(this.#clock, options, resolve);
@@ -154,11 +144,8 @@ class SocketTransport implements GrpcTransport {
         };
       });
     }
+    for (const connection of [...this.#connections]) connection.refuseUnprocessed();
     this.close();
-  }
-
-  #partialRequestBytes(): number {
-    return [...this.#connections].reduce((sum, each) => sum + each.partialRequestBytes, 0);
   }
 
   #closed(connection: Connection): void {

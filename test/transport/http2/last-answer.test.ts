@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Flag, FrameType } from '../../../src/transport/http2/protocol.js';
+import { ErrorCode, Flag, FrameType } from '../../../src/transport/http2/protocol.js';
 import { createHttp2Transport } from '../../../src/transport/index.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { message, RawClient, requestWith } from './raw-client.js';
@@ -100,24 +100,6 @@ describe('the last answer before a connection is closed', () => {
 describe('a request that is on its way when the time for disconnecting is over', () => {
   const request = message('x'.repeat(100));
 
-  /** A server that drains, and a call whose request arrives in steps of 300 ms. */
-  async function trickleWhileDraining(context: TestContext, fields = requestWith({})) {
-    const { clock, transport, client, socket } = await serveOneClient(context);
-    client.headers(1, fields);
-    await client.sync();
-    void transport.drain(300);
-    let sentBytes = 0;
-    const step = async (bytes = 1): Promise<void> => {
-      const heard = once(socket, 'data');
-      client.data(1, request.subarray(sentBytes, sentBytes + bytes), 0);
-      sentBytes += bytes;
-      await heard;
-      clock.advance(300);
-      await nextTurn();
-    };
-    return { client, socket, step };
-  }
-
   for (const [name, serve] of Object.entries({ http2: serveHttp2, 'grpc-js': serveGrpcJs })) {
     it(`is answered if it arrived during a pause of the process (${name})`, async (context) => {
       const { port, transport } = await serve(context);
@@ -134,34 +116,26 @@ describe('a request that is on its way when the time for disconnecting is over',
     });
   }
 
-  it('is answered if it arrives slowly, with gaps as after a lost packet', async (context) => {
-    const { client, socket, step } = await trickleWhileDraining(context);
-    for (let steps = 0; steps < 12 && !socket.destroyed; steps++)
-      await step(steps % 4 === 3 ? 1 : 0);
-    client.data(1, request.subarray(3));
-    assert.equal((await client.reply(1)).fields['grpc-status'], '0');
-  });
-
-  it('is given up when it stalls', async (context) => {
-    const { socket, step } = await trickleWhileDraining(context);
-    for (const bytes of [1, 0, 0, 0, 0]) {
-      assert.equal(socket.destroyed, false);
-      await step(bytes);
-    }
-    assert.equal(socket.destroyed, true);
-  });
-
-  it('is not waited for without end', async (context) => {
-    const { socket, step } = await trickleWhileDraining(context);
-    let steps = 0;
-    for (; !socket.destroyed; steps++) await step();
-    assert.equal(steps, 24);
-  });
-
-  it('is not waited for on a stream such as a watch', async (context) => {
-    const chat = requestWith({ ':path': '/test.Echo/Chat' });
-    const { socket, step } = await trickleWhileDraining(context, chat);
-    await step();
-    assert.equal(socket.destroyed, true);
+  it('is refused if it is incomplete, but never after a handler has seen it', async (context) => {
+    const { clock, witness, transport, client } = await serveOneClient(context);
+    client.headers(1);
+    client.headers(3);
+    client.data(3, request.subarray(0, 50), 0);
+    client.headers(5, LATE);
+    client.data(5, request, 0);
+    client.headers(7, requestWith({ ':path': '/test.Echo/Open' }));
+    await client.sync();
+    assert.deepEqual([witness.late.length, witness.opened], [1, 1]);
+    void transport.drain(300);
+    await client.sync();
+    await nextTurn();
+    clock.advance(300);
+    // The last GOAWAY refuses the calls of which nothing has arrived.
+    assert.equal((await client.goodbye())?.lastStreamId, 7);
+    const resets = client.received.filter(({ type }) => type === FrameType.rstStream);
+    assert.deepEqual(
+      resets.map(({ streamId, payload }) => [streamId, payload.readUInt32BE(0)]).sort(),
+      [1, 3].map((id) => [id, ErrorCode.refusedStream]),
+    );
   });
 });
