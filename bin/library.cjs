@@ -16,6 +16,11 @@ const nodeModule = () => main.process.getBuiltinModule?.('node:module') ?? requi
 
 const copies = new Map();
 
+function unmocked(original) {
+  if (!copies.has(original)) copies.set(original, copyOf(original));
+  return copies.get(original);
+}
+
 /**
  * Gives the bundle copies of Node's modules, as `import` would. Tests replace their functions with mocks, which
  * must not reach the server.
@@ -23,9 +28,7 @@ const copies = new Map();
 function requireUnmocked(name) {
   const original = require(name);
   // Classes such as that of `events`, and `process`, cannot be copied.
-  if (!isBuiltin(name) || original.constructor !== Object) return original;
-  if (!copies.has(original)) copies.set(original, copyOf(original));
-  return copies.get(original);
+  return isBuiltin(name) && original.constructor === Object ? unmocked(original) : original;
 }
 requireUnmocked.resolve = require.resolve;
 
@@ -37,24 +40,49 @@ function copyOf(original) {
   const properties = Object.getOwnPropertyDescriptors(original);
   for (const [name, property] of Object.entries(properties)) {
     if (property.get) property.get = property.get.bind(original);
-    if (isMock(property.value)) properties[name] = { enumerable: true, get: () => original[name] };
+    if (isMock(property.value))
+      properties[name] = { configurable: true, enumerable: true, get: () => original[name] };
   }
   return Object.defineProperties({}, properties);
 }
 
+/**
+ * Updates a copy, which may have been made while a hand-written stub was in place. Only its name gives such a stub
+ * away, so the later function wins unless only the earlier one has the right name.
+ */
+function update(copy, later) {
+  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(later))) {
+    if (typeof value !== 'function' || isMock(value)) continue;
+    if (value.name !== name && copy[name]?.name === name && !isMock(copy[name])) continue;
+    Reflect.defineProperty(copy, name, { value });
+  }
+}
+
 function createLoader() {
   const { compile, evaluate } = require('./bundled.cjs');
-  // Now, since the first start may be in a test that has mocked these.
-  for (const name of ['crypto', 'fs', 'fs/promises', 'net', 'os', 'path', 'util', 'worker_threads'])
+  // Now, since the first start may be in a test that has mocked these. Not `util`: copying it opens stderr.
+  const script = compile('kvorum');
+  for (const name of ['crypto', 'fs', 'fs/promises', 'net', 'os', 'path', 'worker_threads'])
     requireUnmocked(`node:${name}`);
   let library;
-  return (name) => {
-    library ??= evaluate(compile('kvorum'), requireUnmocked).library;
-    return { ...library[name]() };
+  return {
+    importBuiltins: () => import('./builtins.mjs'),
+
+    /**
+     * The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy.
+     * A caller that can import passes `builtins`.
+     */
+    fromBundle(name, builtins) {
+      if (builtins !== undefined)
+        for (const imported of Object.values(builtins))
+          update(unmocked(imported.default), imported);
+      else if (library === undefined) copies.forEach(update);
+      library ??= evaluate(script, requireUnmocked).library;
+      return { ...library[name]() };
+    },
   };
 }
 
 const isSandboxed = main.Object !== Object;
 
-/** The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy. */
-exports.fromBundle = isSandboxed ? nodeModule()._load(__filename).fromBundle : createLoader();
+module.exports = isSandboxed ? nodeModule()._load(__filename) : createLoader();

@@ -20,13 +20,14 @@ export const DECLARE_LIBRARY = `export const library = {
   ${MODULES.map(([name, path]) => `${name}: () => require('./dist/src/${path}')`).join()}
 };`;
 
-const load = (name) => `require('../../../bin/library.cjs').fromBundle('${name}')`;
+const FROM_BUNDLE = "require('../../../bin/library.cjs').fromBundle";
 
-const commonEntry = (name) => `module.exports = ${load(name)};\n`;
+const commonEntry = (name) => `module.exports = ${FROM_BUNDLE}('${name}');\n`;
 
 const moduleEntry = (name, exported) => `import { createRequire } from 'node:module';
+import * as builtins from '../../../bin/builtins.mjs';
 const require = createRequire(import.meta.url);
-export const { ${exported.join(', ')} } = ${load(name)};
+export const { ${exported.join(', ')} } = ${FROM_BUNDLE}('${name}', builtins);
 `;
 
 async function namesExportedBy(file) {

@@ -1,14 +1,15 @@
 /** The package for programs that call `require('kvorum')`. */
 import type * as library from './index.js' with { 'resolution-mode': 'import' };
 
-const { fromBundle } = require('../../../bin/library.cjs');
+const { fromBundle, importBuiltins } = require('../../../bin/library.cjs');
 
 /** At the first call: a test may require the package under fake timers, which the server would keep. */
-const load = (): typeof library => fromBundle('index');
+const load = (builtins?: unknown): typeof library => fromBundle('index', builtins);
 
 /** The function of this name, which loads the library when it is called. */
 function loading<Name extends 'startServer' | 'startCluster'>(name: Name): (typeof library)[Name] {
-  const start = async (...args: unknown[]) => Reflect.apply(load()[name], undefined, args);
+  const start = async (...args: unknown[]) =>
+    Reflect.apply(load(await importBuiltins())[name], undefined, args);
   return start as (typeof library)[Name];
 }
 

@@ -1,0 +1,20 @@
+// For library.cjs: the modules of Node's that tests may mock. An import keeps the functions of the first import.
+export * as childProcess from 'node:child_process';
+export * as crypto from 'node:crypto';
+export * as dns from 'node:dns';
+export * as dnsPromises from 'node:dns/promises';
+export * as fs from 'node:fs';
+export * as fsPromises from 'node:fs/promises';
+export * as http from 'node:http';
+export * as http2 from 'node:http2';
+export * as https from 'node:https';
+export * as net from 'node:net';
+export * as os from 'node:os';
+export * as path from 'node:path';
+export * as streamPromises from 'node:stream/promises';
+export * as tls from 'node:tls';
+export * as url from 'node:url';
+export * as util from 'node:util';
+export * as v8 from 'node:v8';
+export * as workerThreads from 'node:worker_threads';
+export * as zlib from 'node:zlib';
