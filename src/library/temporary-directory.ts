@@ -6,9 +6,17 @@ import { REMOVAL, removeAtExit } from '../base/remove-at-exit.js';
 
 const directories = new Set<string>();
 
-const removeAll = (): void => {
-  for (const directory of directories) removeAtExit(directory);
-};
+function removeAll(): void {
+  let failure: unknown;
+  for (const directory of directories) {
+    try {
+      removeAtExit(directory);
+    } catch (error) {
+      failure ??= error;
+    }
+  }
+  if (failure !== undefined) throw failure;
+}
 
 /** Creates an empty directory for a server. It is deleted at the latest when the process exits. */
 export function makeTemporaryDirectory(): string {

@@ -116,6 +116,36 @@ test('a member of a cluster that crashes is reported, also without a log', async
   assert.equal(await run(t, program, preload), "kvorum's member1 has failed: planted");
 });
 
+test("a member's last answer counts, also if its thread has ended since", async (t) => {
+  const preload = `process.on('exit', () => require('node:fs').writeFileSync('exiting', ''));`;
+  const program = `
+    const { members: [member] } = await require('kvorum').startCluster({ members: 1 });
+    const calls = [member.pause(), member.stop()];
+    const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+    while (!require('node:fs').existsSync('exiting')) block(10);
+    block(500);
+    await Promise.all(calls);
+    console.log('answered');
+  `;
+  assert.equal(await run(t, program, preload), 'answered');
+});
+
+test('a directory that cannot be removed at the exit is reported, and the others go', async (t) => {
+  const program = `
+    const fs = require('node:fs');
+    const { rmSync } = fs;
+    let calls = 0;
+    fs.rmSync = (...args) => {
+      rmSync(...args);
+      if (calls++ === 0) throw new Error('planted');
+    };
+    const { makeTemporaryDirectory } = await import('kvorum/dist/src/library/temporary-directory.js');
+    for (let count = 0; count < 3; count++) makeTemporaryDirectory();
+    try { process.exit(); } catch ({ message }) { console.log(message); process.exit(); }
+  `;
+  assert.equal(await run(t, program), 'planted');
+});
+
 test('leader() rejects with the error of asking a running member', async (t) => {
   const program = `
     const cluster = await require('kvorum').startCluster({ members: 1 });
@@ -152,6 +182,56 @@ test('a mock that ends before the first start is not kept', async (t) => {
     console.log('stopped');
   `;
   assert.equal(await run(t, program), 'stopped');
+});
+
+for (const load of ['require', 'sandboxed']) {
+  test(`a hand-written stub that ends between ${load}() and the first start is not kept`, async (t) => {
+    const program = `${SANDBOX}
+      const modules = ['crypto', 'fs/promises', 'net', 'os', 'worker_threads'].map(require);
+      const real = modules.map((module) => Object.getOwnPropertyDescriptors(module));
+      const { mkdtempSync } = fs;
+      fs.mkdtempSync = function mkdtempSync() {};
+      for (const [index, module] of modules.entries())
+        for (const name in real[index]) if (typeof real[index][name].value === 'function') module[name] = () => {};
+      const { startServer, startCluster } = ${load}('kvorum');
+      fs.mkdtempSync = mkdtempSync;
+      for (const [index, module] of modules.entries()) Object.defineProperties(module, real[index]);
+      await (await startServer()).stop();
+      await (await startCluster({ members: 1 })).stop();
+      console.log('stopped');
+    `;
+    assert.equal(await run(t, program), 'stopped');
+  });
+}
+
+for (const load of ['require', 'await import']) {
+  test(`mocks of imported modules before ${load}() do not reach the server`, async (t) => {
+    const program = `
+      const [fs, http] = await Promise.all([import('node:fs'), import('node:http')]);
+      fs.default.mkdtempSync = () => { throw new Error('mocked'); };
+      require('node:test').mock.method(http.default, 'createServer', () => { throw new Error('mocked'); });
+      const etcd = await (${load}('kvorum')).startServer();
+      console.log((await fetch(etcd.url + '/health')).status);
+      await etcd.stop();
+    `;
+    assert.equal(await run(t, program), '200');
+  });
+}
+
+test('a stub that ends before defaultConfig() is not kept', async (t) => {
+  const program = `
+    const fs = require('node:fs');
+    const { fsync, readFileSync } = fs;
+    let isOver = false;
+    for (const real of [fsync, readFileSync])
+      fs[real.name] = (...args) => (isOver ? process.exit(1) : real(...args));
+    const { startServer, defaultConfig } = require('kvorum');
+    Object.assign(fs, { fsync, readFileSync });
+    isOver = true;
+    console.log(defaultConfig().name);
+    await (await startServer({ dataDir: 'data' })).stop();
+  `;
+  assert.equal(await run(t, program), 'default');
 });
 
 test('fake timers that end before the first start are not kept', async (t) => {

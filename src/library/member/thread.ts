@@ -1,5 +1,10 @@
 import { once } from 'node:events';
-import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  Worker,
+} from 'node:worker_threads';
 import type { BoundUrls, RunningServer } from '../../embed/index.js';
 import {
   type MemberAnswer,
@@ -38,7 +43,7 @@ export class MemberThread {
     this.ended = new Promise((resolve) => {
       this.#worker.once('exit', () => {
         this.#isServing = false;
-        for (const giveUp of this.#questions.values()) giveUp();
+        for (const endWait of this.#questions.values()) endWait();
         resolve();
       });
     });
@@ -118,7 +123,8 @@ export class MemberThread {
     this.#send({ order, answer: port2 }, [port2]);
     const answer = await new Promise<MemberAnswer | undefined>((resolve) => {
       port1.once('message', resolve);
-      this.#questions.set(port1, () => resolve(undefined));
+      // The thread's end can be reported before its last answer.
+      this.#questions.set(port1, () => resolve(receiveMessageOnPort(port1)?.message));
     });
     this.#questions.delete(port1);
     port1.close();
