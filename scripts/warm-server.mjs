@@ -1,28 +1,20 @@
 // Runs the server of dist/programs/kvorum.cjs until it has answered some hundred calls, and keeps what V8 has compiled
 // for them beside it: the next servers start with it. In a process of its own, since a server ends with its process.
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
+import { removeAtExit } from '../dist/src/base/remove-at-exit.js';
 import { socketPathFor } from './local-socket.mjs';
 
 const CALLS = 200;
 
 const { compile, evaluate, keepCompiled } = createRequire(import.meta.url)('../bin/bundled.cjs');
-const parentsDirectory = process.argv[2];
-const directory = parentsDirectory ?? mkdtempSync(join(tmpdir(), 'kvorum-build-'));
-if (parentsDirectory === undefined) {
-  process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
-  // Windows cannot delete LevelDB's open files, so there the server runs in a child.
-  if (process.platform === 'win32') {
-    const args = [import.meta.filename, directory];
-    process.exit(spawnSync(process.execPath, args, { stdio: 'inherit' }).status ?? 1);
-  }
-}
+const directory = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
+process.on('exit', () => removeAtExit(directory));
 
 const socketPath = socketPathFor(directory);
 const socket = `unix://${socketPath}`;
