@@ -9,13 +9,23 @@ export const REMOVAL = { recursive: true, force: true, maxRetries: 5, retryDelay
 const REMOVER = `process.stdin.resume().on('close', () =>
   require('node:fs').rmSync(process.argv[1], ${JSON.stringify(REMOVAL)}))`;
 
+/** The retries of Node.js 20 do not list the directory again, and so miss the new files of a running thread. */
+function removeNow(directory: string, retries: number = REMOVAL.maxRetries): void {
+  try {
+    rmSync(directory, REMOVAL);
+  } catch (error) {
+    if (retries === 0 || (error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
+    removeNow(directory, retries - 1);
+  }
+}
+
 /**
  * Removes a directory when the process is about to end, and cannot wait for a store in it to close. Windows does not
  * delete what LevelDB has open, so there another process does it right after this one.
  */
 export function removeAtExit(directory: string, platform = process.platform): void {
   if (platform !== 'win32') {
-    rmSync(directory, REMOVAL);
+    removeNow(directory);
     return;
   }
   spawn(process.execPath, ['-e', REMOVER, resolve(directory)], {
