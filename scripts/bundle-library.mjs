@@ -1,8 +1,9 @@
 // The files that `exports` in package.json names, for scripts/bundle-programs.mjs. Each passes on a module of
 // the server's bundle: bin/library.cjs says why.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import builtins from '../bin/builtins.cjs';
 
 const MODULES = Object.entries({
   index: 'library/index.js',
@@ -20,14 +21,41 @@ export const DECLARE_LIBRARY = `export const library = {
   ${MODULES.map(([name, path]) => `${name}: () => require('./dist/src/${path}')`).join()}
 };`;
 
-const FROM_BUNDLE = "require('../../../bin/library.cjs').fromBundle";
+/** Node's modules that the ES module of a path imports for the bundle: bin/builtins.cjs says why. */
+const IMPORTS = {
+  index: builtins.OF_INDEX,
+  embed: builtins.OF_SERVER,
+  discovery: [...builtins.OF_CONFIG, 'node:crypto', 'node:dns/promises'],
+  config: builtins.OF_CONFIG,
+  random: ['node:crypto'],
+};
 
-const commonEntry = (name) => `module.exports = ${FROM_BUNDLE}('${name}');\n`;
+/** `index` loads the server at its first start. This plugin lets bin/library.cjs import the server's modules then. */
+export const serverImport = {
+  name: 'server-import',
+  setup({ onLoad }) {
+    onLoad({ filter: /[\\/]src[\\/]library[\\/](?:index|server)\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace(
+        "import('../embed/index.js')",
+        '(await beforeServer?.(), $&)',
+      ),
+    }));
+  },
+};
+export const BEFORE_SERVER = 'const { beforeServer } = require;';
+
+const LOADER = "require('../../../bin/library.cjs')";
+
+const commonEntry = (name) => `module.exports = ${LOADER}.fromBundle('${name}');\n`;
+
+const importBuiltin = (name, index) => `import * as builtin${index} from '${name}';
+builtins.useImport('${name}', builtin${index});`;
 
 const moduleEntry = (name, exported) => `import { createRequire } from 'node:module';
-import * as builtins from '../../../bin/builtins.mjs';
 const require = createRequire(import.meta.url);
-export const { ${exported.join(', ')} } = ${FROM_BUNDLE}('${name}', builtins);
+const { builtins, fromBundle } = ${LOADER};
+${(IMPORTS[name] ?? []).map(importBuiltin).join('\n')}
+export const { ${exported.join(', ')} } = fromBundle('${name}');
 `;
 
 async function namesExportedBy(file) {

@@ -1,22 +1,27 @@
 /** The package for programs that call `require('kvorum')`. */
 import type * as library from './index.js' with { 'resolution-mode': 'import' };
 
-const { fromBundle, importBuiltins } = require('../../../bin/library.cjs');
+const { builtins, fromBundle } = require('../../../bin/library.cjs');
 
 /** At the first call: a test may require the package under fake timers, which the server would keep. */
-const load = (builtins?: unknown): typeof library => fromBundle('index', builtins);
+const load = (): typeof library => fromBundle('index');
 
 /** The function of this name, which loads the library when it is called. */
 function loading<Name extends 'startServer' | 'startCluster'>(name: Name): (typeof library)[Name] {
-  const start = async (...args: unknown[]) =>
-    Reflect.apply(load(await importBuiltins())[name], undefined, args);
+  const start = async (...args: unknown[]) => {
+    await builtins.importAll(builtins.OF_INDEX);
+    return Reflect.apply(load()[name], undefined, args);
+  };
   return start as (typeof library)[Name];
 }
 
 const kvorum: Pick<typeof library, 'startServer' | 'startCluster' | 'defaultConfig'> = {
   startServer: loading('startServer'),
   startCluster: loading('startCluster'),
-  defaultConfig: (overrides) => load().defaultConfig(overrides),
+  defaultConfig(overrides) {
+    builtins.importIndexNow();
+    return load().defaultConfig(overrides);
+  },
 };
 
 declare namespace kvorum {

@@ -136,8 +136,10 @@ test('a directory that cannot be removed at the exit is reported, and the others
     const { rmSync } = fs;
     let calls = 0;
     fs.rmSync = (...args) => {
+      // The second directory gets a new file meanwhile.
+      if (++calls === 2) throw Object.assign(new Error(), { code: 'ENOTEMPTY' });
       rmSync(...args);
-      if (calls++ === 0) throw new Error('planted');
+      if (calls === 1) throw new Error('planted');
     };
     const { makeTemporaryDirectory } = await import('kvorum/dist/src/library/temporary-directory.js');
     for (let count = 0; count < 3; count++) makeTemporaryDirectory();
@@ -156,10 +158,15 @@ test('leader() rejects with the error of asking a running member', async (t) => 
   assert.equal(await run(t, program), 'planted');
 });
 
-for (const load of ['require', 'await import', 'sandboxed']) {
-  test(`mocks of Node's modules after ${load}() do not reach the server`, async (t) => {
+for (const [load, beforeMocks] of [
+  ['require', 'await (await startServer()).stop();'],
+  ['await import', "await import('node:crypto');"],
+  ['sandboxed', ''],
+]) {
+  test(`later mocks of Node's modules do not reach a server from ${load}()`, async (t) => {
     const program = `${SANDBOX}
       const { startServer } = ${load}('kvorum');
+      ${beforeMocks}
       const mock = () => { throw new Error('mocked'); };
       Object.assign(fs.promises, { mkdir: mock, readdir: mock, open: mock, rm: mock });
       fs.mkdtempSync = fs.write = require('node:os').tmpdir = require('node:crypto').createHash = mock;
@@ -184,25 +191,74 @@ test('a mock that ends before the first start is not kept', async (t) => {
   assert.equal(await run(t, program), 'stopped');
 });
 
-for (const load of ['require', 'sandboxed']) {
-  test(`a hand-written stub that ends between ${load}() and the first start is not kept`, async (t) => {
-    const program = `${SANDBOX}
-      const modules = ['crypto', 'fs/promises', 'net', 'os', 'worker_threads'].map(require);
-      const real = modules.map((module) => Object.getOwnPropertyDescriptors(module));
-      const { mkdtempSync } = fs;
-      fs.mkdtempSync = function mkdtempSync() {};
-      for (const [index, module] of modules.entries())
-        for (const name in real[index]) if (typeof real[index][name].value === 'function') module[name] = () => {};
-      const { startServer, startCluster } = ${load}('kvorum');
-      fs.mkdtempSync = mkdtempSync;
-      for (const [index, module] of modules.entries()) Object.defineProperties(module, real[index]);
-      await (await startServer()).stop();
-      await (await startCluster({ members: 1 })).stop();
-      console.log('stopped');
-    `;
-    assert.equal(await run(t, program), 'stopped');
-  });
-}
+test('a hand-written stub that ends between require() and the first start is not kept', async (t) => {
+  const program = `
+    const fs = require('node:fs');
+    const modules = ['crypto', 'fs/promises', 'net', 'os', 'worker_threads'].map(require);
+    const real = modules.map((module) => Object.getOwnPropertyDescriptors(module));
+    const { mkdtempSync } = fs;
+    fs.mkdtempSync = function mkdtempSync() {};
+    for (const [index, module] of modules.entries())
+      for (const name in real[index]) if (typeof real[index][name].value === 'function') module[name] = () => {};
+    const { startServer, startCluster } = require('kvorum');
+    fs.mkdtempSync = mkdtempSync;
+    for (const [index, module] of modules.entries()) Object.defineProperties(module, real[index]);
+    await (await startServer()).stop();
+    await (await startCluster({ members: 1 })).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test('a stub of os.tmpdir() before the first start places the data', async (t) => {
+  const program = `
+    const { startServer } = require('kvorum');
+    require('node:os').tmpdir = () => process.cwd();
+    await startServer();
+    console.log(require('node:fs').readdirSync('.').join());
+  `;
+  assert.match(await run(t, program), /kvorum-/);
+});
+
+test("the user's own stubs reach the user's later imports", async (t) => {
+  const program = `
+    const stub = async (name, method) => {
+      require(name)[method] = () => console.log(method);
+      (await import(name))[method]();
+    };
+    await import('kvorum/dist/src/base/clock.js');
+    await stub('node:fs', 'watch');
+    const { startServer } = await import('kvorum');
+    await stub('node:https', 'get');
+    await startServer();
+    await stub('node:child_process', 'execSync');
+  `;
+  assert.equal(await run(t, program), 'watch\nget\nexecSync');
+});
+
+test('require() loads no module that would keep fake timers', async (t) => {
+  const program = `
+    const before = process.moduleLoadList.length;
+    require('kvorum');
+    const loaded = process.moduleLoadList.slice(before);
+    console.log(loaded.filter((name) => / (?:net|http|worker_threads)$/.test(name)));
+  `;
+  assert.equal(await run(t, program), '[]');
+});
+
+test('the server follows syncBuiltinESMExports()', async (t) => {
+  const program = `
+    const [fs, { syncBuiltinESMExports }] = ['fs', 'module'].map(require);
+    const { mkdtempSync } = fs;
+    fs.mkdtempSync = () => { throw new Error('mocked'); };
+    const { startServer } = await import('kvorum');
+    fs.mkdtempSync = mkdtempSync;
+    syncBuiltinESMExports();
+    await (await startServer()).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
 
 for (const load of ['require', 'await import']) {
   test(`mocks of imported modules before ${load}() do not reach the server`, async (t) => {
