@@ -1,13 +1,14 @@
 /**
- * Gives the library's bundle Node's built-in modules as `import` would. Node fixes their named exports at their first
- * import, so a test's later mocks do not reach an ES module. The bundle is CommonJS, and would see every mock.
+ * Gives the library's bundle Node's built-in modules as `import` would. Node snapshots their named exports at their
+ * first import, so a test's later mocks do not reach an ES module. The bundle is CommonJS, and would see every mock.
  *
- * That first import fixes them for the user's modules too, so nothing is imported before the library needs it.
+ * The user's modules get that same snapshot, so nothing is imported before the library needs it.
  */
 const { isBuiltin } = require('node:module');
 
 const named = (names) => names.split(' ').map((name) => `node:${name}`);
 
+// What the sources of each part import and tests are likely to mock. Any other module is copied at its first use.
 const OF_CONFIG = named('fs fs/promises net os path util v8');
 const OF_INDEX = [...OF_CONFIG, 'node:worker_threads'];
 const OF_SERVER = [
@@ -15,30 +16,29 @@ const OF_SERVER = [
   ...named('crypto dns dns/promises http http2 https stream/promises tls url zlib'),
 ];
 
-/** Both by the module that `require` returns. */
+// The keys of both maps are the modules as `require` returns them.
 const namespaces = new Map();
 const copies = new Map();
 
 /** Of node:test, Jest, vitest or Sinon. */
-const isMock = (value) => Boolean(value?.mock ?? value?.isSinonProxy);
+const isMock = (value) => Boolean(value.mock ?? value.isSinonProxy);
 
-/** Calls no getter, since some print a warning. */
+/** Calls no getter, since some print a warning. A mock is not copied, or it would outlast its test. */
 function copyOf(original) {
   const properties = Object.getOwnPropertyDescriptors(original);
-  for (const [name, property] of Object.entries(properties)) {
-    if (property.get) property.get = property.get.bind(original);
-    if (typeof property.value !== 'function') continue;
-    const get = () => {
-      const kept = namespaces.get(original)?.[name] ?? property.value;
-      // A mock must not outlast its test.
-      return isMock(kept) ? original[name] : kept;
+  for (const [name, { value, enumerable, get }] of Object.entries(properties)) {
+    if (get) properties[name].get = get.bind(original);
+    if (typeof value !== 'function') continue;
+    const copied = isMock(value) ? undefined : value;
+    properties[name] = {
+      enumerable,
+      get: () => namespaces.get(original)?.[name] ?? copied ?? original[name],
     };
-    properties[name] = { enumerable: property.enumerable, get };
   }
   return Object.defineProperties({}, properties);
 }
 
-/** A module that is not imported keeps the functions that it has at the first call. */
+/** Like `require`, but a built-in module is a copy. Once it is imported, the copy has the import's functions. */
 function requireUnmocked(name) {
   const original = require(name);
   // Classes such as that of `events`, and `process`, cannot be copied.
@@ -47,21 +47,33 @@ function requireUnmocked(name) {
   return copies.get(original);
 }
 
-/** Takes the functions of a module from `namespace`. The first one stays. */
+const isImported = (name) => namespaces.has(require(name));
+
+/** Records the first import of a module. tsx compiles one into getters that see every mock, so that does not count. */
 function useImport(name, namespace) {
-  if (!namespaces.has(require(name))) namespaces.set(require(name), namespace);
+  if (isImported(name)) return;
+  const properties = Object.values(Object.getOwnPropertyDescriptors(namespace));
+  if (properties.some(({ get }) => get)) requireUnmocked(name);
+  else namespaces.set(require(name), namespace);
 }
 
-let hasBegunImport = false;
+/** Uses no timer, since those may be fake. */
+function nextTurn() {
+  const { port1, port2 } = new (requireUnmocked('node:worker_threads').MessageChannel)();
+  port2.postMessage(0);
+  return new Promise((resolve) => port1.once('message', resolve)).finally(() => port1.close());
+}
 
 async function importAll(names) {
-  hasBegunImport = true;
+  if (names.every(isImported)) return;
+  // Node.js 20 cannot `require` an ES module that needs a pending import, so the caller's code must have run.
+  await nextTurn();
   await Promise.all(names.map(async (name) => useImport(name, await import(name))));
 }
 
-/** For a caller that cannot wait. Node.js 20 cannot `require` what it is importing, nor any ES module before 20.19. */
+/** For `defaultConfig()`, which cannot wait: the ES entry point makes the imports, if this Node.js can require it. */
 function importIndexNow() {
-  if (hasBegunImport || namespaces.has(require('node:fs'))) return;
+  if (OF_INDEX.every(isImported)) return;
   try {
     require('../dist/programs/library/index.js');
   } catch (error) {
@@ -69,11 +81,10 @@ function importIndexNow() {
   }
 }
 
-/** For Jest, whose test files share the bundle: a stub at one file's first start would reach all later files. */
-function keepPresent() {
-  for (const name of [...OF_INDEX, 'node:crypto']) {
+/** Copies the modules now, and ignores imports. Jest's test files share the bundle, but must not share stubs. */
+function copyAll() {
+  for (const name of OF_SERVER) {
     requireUnmocked(name);
-    // So that no later import replaces the copy.
     useImport(name, {});
   }
 }
@@ -86,5 +97,5 @@ module.exports = {
   useImport,
   importAll,
   importIndexNow,
-  keepPresent,
+  copyAll,
 };

@@ -32,7 +32,7 @@ function leaveSandbox() {
   // Jest replaces `createRequire`, but not `_load`. The `vm` pools of vitest replace the whole module.
   const nodeModule = main.process.getBuiltinModule?.('node:module') ?? require('node:module');
   const loader = nodeModule._load(__filename);
-  loader.builtins.keepPresent();
+  loader.builtins.copyAll();
   return loader;
 }
 

@@ -21,7 +21,7 @@ export const DECLARE_LIBRARY = `export const library = {
   ${MODULES.map(([name, path]) => `${name}: () => require('./dist/src/${path}')`).join()}
 };`;
 
-/** Node's modules that the ES module of a path imports for the bundle: bin/builtins.cjs says why. */
+/** Node's modules that each ES entry point imports for the bundle: bin/builtins.cjs says why. */
 const IMPORTS = {
   index: builtins.OF_INDEX,
   embed: builtins.OF_SERVER,
@@ -42,6 +42,8 @@ export const serverImport = {
     }));
   },
 };
+
+/** Only the `require` that bin/library.cjs gives the bundle has this function. */
 export const BEFORE_SERVER = 'const { beforeServer } = require;';
 
 const LOADER = "require('../../../bin/library.cjs')";

@@ -246,6 +246,52 @@ test('require() loads no module that would keep fake timers', async (t) => {
   assert.equal(await run(t, program), '[]');
 });
 
+test('later mocks do not reach the server through imports that were compiled to CommonJS', async (t) => {
+  const program = `
+    const promises = require('node:fs/promises');
+    // As tsx does.
+    require('kvorum/bin/builtins.cjs').useImport('node:fs/promises', { get rm() { return promises.rm; } });
+    const etcd = await require('kvorum').startServer();
+    promises.rm = () => { throw new Error('mocked'); };
+    await etcd.stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test('a spy at the first start lets no later mock through', async (t) => {
+  const program = `
+    const [{ mock }, promises] = ['node:test', 'node:fs/promises'].map(require);
+    mock.method(promises, 'rm');
+    const etcd = await require('kvorum').startServer();
+    mock.restoreAll();
+    promises.rm = () => { throw new Error('mocked'); };
+    await etcd.stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test('an ES module can be required while the first server starts', async (t) => {
+  const program = `
+    const starting = require('kvorum').startServer();
+    await null;
+    require('kvorum/embed');
+    await (await starting).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test("a sandbox's stub of http does not reach the server", async (t) => {
+  const program = `${SANDBOX}
+    const { startServer } = sandboxed('kvorum');
+    require('node:http').createServer = () => { throw new Error('mocked'); };
+    console.log((await fetch((await startServer()).url + '/health')).status);
+  `;
+  assert.equal(await run(t, program), '200');
+});
+
 test('the server follows syncBuiltinESMExports()', async (t) => {
   const program = `
     const [fs, { syncBuiltinESMExports }] = ['fs', 'module'].map(require);
