@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
-import { removeAtExit } from '../dist/src/base/remove-at-exit.js';
+import { removableName, removeAtExit } from '../dist/src/base/remove-at-exit.js';
 import { socketPathFor } from './local-socket.mjs';
 
 const CALLS = 200;
@@ -21,7 +21,7 @@ const socket = `unix://${socketPath}`;
 const script = compile('kvorum');
 void evaluate(script).runEtcd(
   [
-    `--data-dir=${join(directory, 'data')}`,
+    `--data-dir=${join(directory, removableName('data'))}`,
     `--listen-client-urls=${socket}`,
     `--advertise-client-urls=${socket}`,
     '--listen-peer-urls=http://127.0.0.1:0',

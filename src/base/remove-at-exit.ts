@@ -5,6 +5,13 @@ import { dirname, resolve } from 'node:path';
 /** A store that is still open may create a file while its directory is removed. */
 export const REMOVAL = { recursive: true, force: true, maxRetries: 5, retryDelay: 20 } as const;
 
+/**
+ * The name for a directory that holds a temporary store. On Windows, child processes inherit LevelDB's open `LOG`, and
+ * then nobody can delete it. LevelDB opens none in a path that is not ASCII.
+ */
+export const removableName = (name: string): string =>
+  process.platform === 'win32' ? `${name}\u00b7` : name;
+
 /** Its input ends with the process that has started it. */
 const REMOVER = `process.stdin.resume().on('close', () =>
   require('node:fs').rmSync(process.argv[1], ${JSON.stringify(REMOVAL)}))`;
@@ -21,7 +28,8 @@ function removeNow(directory: string, retries: number = REMOVAL.maxRetries): voi
 
 /**
  * Removes a directory when the process is about to end, and cannot wait for a store in it to close. Windows does not
- * delete what LevelDB has open, so there another process does it right after this one.
+ * delete what LevelDB has open, so there another process does it right after this one. The store's path
+ * must contain a {@link removableName}.
  */
 export function removeAtExit(directory: string, platform = process.platform): void {
   if (platform !== 'win32') {

@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { REMOVAL, removeAtExit } from '../base/remove-at-exit.js';
+import { REMOVAL, removableName, removeAtExit } from '../base/remove-at-exit.js';
 
 const directories = new Set<string>();
 
@@ -21,7 +21,7 @@ function removeAll(): void {
 /** Creates an empty directory for a server. It is deleted at the latest when the process exits. */
 export function makeTemporaryDirectory(): string {
   // Register the cleanup at once, because the process may exit at any time.
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-'));
+  const directory = mkdtempSync(join(tmpdir(), removableName('kvorum-')));
   if (directories.size === 0) process.on('exit', removeAll);
   directories.add(directory);
   return directory;

@@ -20,7 +20,8 @@ const TIMEOUT_MS = 300_000;
 
 const project = process.cwd();
 const installed = join(project, 'node_modules', 'kvorum');
-const TEMP = join(project, 'temporary files');
+/** ASCII, unlike the project's path: only there does LevelDB open its `LOG`. */
+const TEMP = join(dirname(project), 'temporary files');
 const environment = { TEMP, ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' };
 
 /** Resolves to the output of a command that must succeed. */
@@ -131,6 +132,11 @@ const PROGRAMS = {
     await startServer();
     await startCluster({ members: 1 });
     process.exit();`,
+  'a server that is stopped beside a child process': `
+    const etcd = await startServer();
+    const child = (await import('node:child_process')).spawn(process.execPath);
+    await etcd.stop();
+    child.stdin.end();`,
   'a cluster that fails over': `
     const cluster = await startCluster();
     await (await cluster.leader()).stop();

@@ -20,7 +20,7 @@ import {
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { escapeInvisible } from '../../base/invisible.js';
-import { REMOVAL, removeAtExit } from '../../base/remove-at-exit.js';
+import { REMOVAL, removableName, removeAtExit } from '../../base/remove-at-exit.js';
 import { shellLine } from '../../base/shell-line.js';
 import { reasonOf } from '../../base/system-errors.js';
 import { ignoredByCaller } from '../../daemon/signals.js';
@@ -126,7 +126,7 @@ export function makeTemporaryDirectory(
   prefix: string,
   flag?: string,
 ): Promise<string> {
-  return mkdtemp(join(parent, prefix)).catch((error: unknown) => {
+  return mkdtemp(join(parent, removableName(prefix))).catch((error: unknown) => {
     const problem = `cannot make a temporary directory in ${parent}: ${reasonOf(error)}`;
     throw new CommandError(
       EXIT.error,
