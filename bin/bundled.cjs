@@ -32,6 +32,8 @@ exports.keepCompiled = (name, script) => {
 
 /** What was kept; undefined if there is none, or it is damaged or of another processor or Node.js. */
 const compiledCode = (name) => {
+  // On Node.js 20 it keeps the path of the build. That is outside node_modules, so it would count as the user's code.
+  if (process.env.NODE_V8_COVERAGE) return undefined;
   try {
     const file = readFileSync(compiledFileOf(name));
     const end = file.length - MAKER.length;
