@@ -6,6 +6,9 @@
  */
 const { isBuiltin } = require('node:module');
 
+/** A test may replace whole modules for `require`, which `import` does not see. */
+const load = (name) => process.getBuiltinModule?.(name) ?? require(name);
+
 const named = (names) => names.split(' ').map((name) => `node:${name}`);
 
 // What the sources of each part import and tests are likely to mock. Any other module is copied at its first use.
@@ -40,21 +43,21 @@ function copyOf(original) {
 
 /** Like `require`, but a built-in module is a copy. Once it is imported, the copy has the import's functions. */
 function requireUnmocked(name) {
-  const original = require(name);
+  const original = load(name);
   // Classes such as that of `events`, and `process`, cannot be copied.
   if (!isBuiltin(name) || original.constructor !== Object) return original;
   if (!copies.has(original)) copies.set(original, copyOf(original));
   return copies.get(original);
 }
 
-const isImported = (name) => namespaces.has(require(name));
+const isImported = (name) => namespaces.has(load(name));
 
 /** Records the first import of a module. tsx compiles one into getters that see every mock, so that does not count. */
 function useImport(name, namespace) {
   if (isImported(name)) return;
   const properties = Object.values(Object.getOwnPropertyDescriptors(namespace));
   if (properties.some(({ get }) => get)) requireUnmocked(name);
-  else namespaces.set(require(name), namespace);
+  else namespaces.set(load(name), namespace);
 }
 
 /** Uses no timer, since those may be fake. */

@@ -3,9 +3,12 @@
  * it before: reading and compiling hundreds of modules takes longer than all that a short command does, and most of
  * the time in which a server starts.
  */
-const { readFileSync, statSync, writeFileSync } = require('node:fs');
-const { join } = require('node:path');
-const { Script } = require('node:vm');
+
+// The library loads this file inside a test, which may have replaced whole modules for `require`.
+const builtin = process.getBuiltinModule ?? require;
+const { readFileSync, statSync, writeFileSync } = builtin('node:fs');
+const { join } = builtin('node:path');
+const { Script } = builtin('node:vm');
 
 const DIST = join(__dirname, '..', 'dist');
 const DIRECTORY = join(DIST, 'programs');

@@ -50,6 +50,7 @@ test('each path has the exports that its types declare, however it is loaded', a
   const paths = Object.keys(exports).filter(
     (path) => !['.', './*', './package.json'].includes(path),
   );
+  assert.ok(paths.includes('./embed'));
   const program = `${SANDBOX}
     const { deepEqual } = require('node:assert/strict');
     const root = require('node:url').pathToFileURL(require.resolve('kvorum/package.json'));
@@ -205,6 +206,19 @@ test('a hand-written stub that ends between require() and the first start is not
     for (const [index, module] of modules.entries()) Object.defineProperties(module, real[index]);
     await (await startServer()).stop();
     await (await startCluster({ members: 1 })).stop();
+    console.log('stopped');
+  `;
+  assert.equal(await run(t, program), 'stopped');
+});
+
+test('modules that are replaced for require() do not reach the server', async (t) => {
+  const program = `
+    const { startServer } = require('kvorum');
+    // As testdouble and mock-require do.
+    const Module = require('node:module');
+    const { _load } = Module;
+    Module._load = (name, ...rest) => (name.startsWith('node:') ? {} : _load(name, ...rest));
+    await (await startServer()).stop();
     console.log('stopped');
   `;
   assert.equal(await run(t, program), 'stopped');
