@@ -72,7 +72,7 @@ test('all addresses of a name are tried, and the error is that of the first', as
   const target = { host: 'a.test', port: await startServer(t) };
   const dead = ['127.0.0.2', '127.0.0.3'];
   assert.equal(await textOf(await dial(target, resolveTo(...dead, '127.0.0.1'))), 'direct');
-  // On macOS, those addresses are silent. These two refuse on every platform.
+  // On macOS, those addresses do not refuse at once, so this takes two others.
   const [port = 0] = await freePorts(1);
   await assert.rejects(dial({ ...target, port }, resolveTo('127.0.0.1', '0.0.0.0')), {
     code: 'ECONNREFUSED',

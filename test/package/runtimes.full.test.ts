@@ -1,6 +1,6 @@
 /** The packed library under the usual package managers, test runners and runtimes. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { repositoryRoot } from '../support/repository.js';
@@ -8,7 +8,7 @@ import { Workshop } from './clone.js';
 import { EXAMPLES, UserProject } from './user-project.js';
 
 const TOOLS = ['pnpm@10.34.10', '@yarnpkg/cli-dist@4.19.0', 'bun@1.5.0', 'deno@2.9.6'];
-const PACKAGES = ['etcd3@1.1.2', 'jest@30.5.2', 'vitest@5.1.2', 'vite@8.4.6'];
+const PACKAGES = ['etcd3@1.1.2', 'jest@30.5.2', 'vitest@5.1.2', 'vite@8.4.6', 'sinon@22.1.0'];
 
 /** The runners' own five seconds would measure the machine. No other setting is changed. */
 const TEST_TIMEOUT_MS = 120_000;
@@ -42,6 +42,7 @@ test('the package works', async (t) => {
     await tryRunners(t, project, ['node'], ['npx']);
     await tryCommand(t, project, ['node', '--experimental-vm-modules', JEST, TIMEOUT, 'imported']);
     await tryCommand(t, project, ['npx', 'jest', TIMEOUT, '--maxWorkers=2', 'greeting', 'sandbox']);
+    await t.test("the manual's fake timers for Sinon", () => trySinon(project));
   });
 
   await t.test('installed by pnpm', async (t) => {
@@ -136,6 +137,27 @@ async function tryPrograms(t: TestContext, project: UserProject, run: string[]):
       assert.equal((await fetch(`${url}/v3/kv/put`, { method: 'POST', body })).status, 200);
     });
   });
+}
+
+async function trySinon(project: UserProject): Promise<void> {
+  const manual = readFileSync(join(repositoryRoot, 'docs/library.md'), 'utf8');
+  const advice = /`(sinon\.useFakeTimers.+?)`/.exec(manual)?.[1];
+  const program = `
+    import { Etcd3 } from 'etcd3';
+    import { startServer } from 'kvorum';
+    import sinon from 'sinon';
+    const etcd = await startServer();
+    const client = new Etcd3({ hosts: etcd.url });
+    await client.put('timers').value('real');
+    const clock = ${advice};
+    await etcd.reset();
+    await client.put('timers').value('fake');
+    clock.restore();
+    console.log(await client.get('timers').string());
+    client.close();
+  `;
+  project.save('timers.mjs', program);
+  assert.equal(await project.run(['node', 'timers.mjs']), 'fake\n');
 }
 
 async function tryYarnCommands(project: UserProject): Promise<void> {
