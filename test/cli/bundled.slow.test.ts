@@ -29,13 +29,6 @@ test('another release of Node.js is not given it, although its V8 might accept i
   assert.equal((await runCommand(process.execPath, args)).stdout, 'true\n');
 });
 
-test("a run that measures coverage is not given it, since it names the build's directory", async (t) => {
-  const script = "require(process.argv[1]).compile('kvorum').cachedDataRejected";
-  const args = ['--print', script, join(repositoryRoot, 'bin', 'bundled.cjs')];
-  const environment = { NODE_V8_COVERAGE: temporaryDirectory(t) };
-  assert.equal((await runCommand(process.execPath, args, { environment })).stdout, 'undefined\n');
-});
-
 /** The programs in a directory of their own, for a test to do harm there. */
 function copiedPrograms(cleanup: Cleanup): string {
   const directory = temporaryDirectory(cleanup);

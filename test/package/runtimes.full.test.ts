@@ -147,9 +147,8 @@ async function trySinon(project: UserProject): Promise<void> {
     import { startServer } from 'kvorum';
     import sinon from 'sinon';
     const etcd = await startServer();
-    const client = new Etcd3({ hosts: etcd.url });
-    await client.put('timers').value('real');
     const clock = ${advice};
+    const client = new Etcd3({ hosts: etcd.url });
     await etcd.reset();
     await client.put('timers').value('fake');
     clock.restore();
