@@ -6,7 +6,7 @@
  */
 const { isBuiltin } = require('node:module');
 
-/** A test may replace whole modules for `require`, which `import` does not see. */
+/** A test may replace whole modules for `require`, which `import` does not see. Before Node.js 20.16, this does. */
 const load = (name) => process.getBuiltinModule?.(name) ?? require(name);
 
 const named = (names) => names.split(' ').map((name) => `node:${name}`);

@@ -35,8 +35,6 @@ exports.keepCompiled = (name, script) => {
 
 /** What was kept; undefined if there is none, or it is damaged or of another processor or Node.js. */
 const compiledCode = (name) => {
-  // On Node.js 20 it keeps the path of the build. That is outside node_modules, so it would count as the user's code.
-  if (process.env.NODE_V8_COVERAGE) return undefined;
   try {
     const file = readFileSync(compiledFileOf(name));
     const end = file.length - MAKER.length;
@@ -50,9 +48,10 @@ const compiledCode = (name) => {
 };
 
 /** The compiled script of a program: a function as Node makes them of CommonJS modules, which the file begins with. */
-exports.compile = (name) => {
+exports.compile = (name, { useCache = true } = {}) => {
   const filename = fileOf(name);
-  return new Script(readFileSync(filename, 'latin1'), { filename, cachedData: compiledCode(name) });
+  const cachedData = useCache ? compiledCode(name) : undefined;
+  return new Script(readFileSync(filename, 'latin1'), { filename, cachedData });
 };
 
 /** What a compiled script exports. */

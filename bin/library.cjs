@@ -22,7 +22,8 @@ function createLoader() {
     /** The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy. */
     fromBundle(name) {
       const { compile, evaluate } = require('./bundled.cjs');
-      library ??= evaluate(compile('kvorum'), load).library;
+      // On Node.js 20, cached code keeps the build's path, which a coverage report would count as the user's code.
+      library ??= evaluate(compile('kvorum', { useCache: false }), load).library;
       return { ...library[name]() };
     },
   };

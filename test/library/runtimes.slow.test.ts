@@ -1,6 +1,6 @@
 /** What Jest, Yarn and Bun do to the package, imitated. package/runtimes.full.test.ts runs the real ones. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { projectWithPackage } from '../promises/project.js';
@@ -82,6 +82,19 @@ test('data, snapshots and certificates are written without FileHandle.sync()', a
     await kvorum('certs', 'create', 'm1=127.0.0.1');
   `;
   await run(t, program, preload);
+});
+
+test('an installed library is known by its own path, which coverage reports leave out', async (t) => {
+  const installed = join(realpathSync(temporaryDirectory(t)), 'node_modules', 'kvorum');
+  for (const part of ['package.json', 'bin', 'dist/programs']) {
+    cpSync(join(repositoryRoot, part), join(installed, part), { recursive: true });
+  }
+  const program = `
+    const { fromBundle } = require(${JSON.stringify(join(installed, 'bin/library.cjs'))});
+    await fromBundle('index').startServer({ datadir: '' }).catch(({ stack }) => console.log(stack));
+  `;
+  const stack = await run(t, program);
+  assert.ok(stack.includes(join(installed, 'dist/programs/kvorum.cjs')), stack);
 });
 
 test('the clock works without eventLoopUtilization()', async (t) => {
@@ -211,7 +224,9 @@ test('a hand-written stub that ends between require() and the first start is not
   assert.equal(await run(t, program), 'stopped');
 });
 
-test('modules that are replaced for require() do not reach the server', async (t) => {
+test('modules that are replaced for require() do not reach the server', {
+  skip: !('getBuiltinModule' in process) && 'needs Node.js 20.16',
+}, async (t) => {
   const program = `
     const { startServer } = require('kvorum');
     // As testdouble and mock-require do.
