@@ -6,7 +6,7 @@
  */
 const { isBuiltin } = require('node:module');
 
-/** A test may replace whole modules for `require`, which `import` does not see. Before Node.js 20.16, this does. */
+/** Like `import`, `getBuiltinModule` ignores modules that a test has replaced for `require`. It needs Node.js 20.16. */
 const load = (name) => process.getBuiltinModule?.(name) ?? require(name);
 
 const named = (names) => names.split(' ').map((name) => `node:${name}`);
