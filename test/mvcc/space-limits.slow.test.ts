@@ -91,6 +91,17 @@ test('they are also freed when the volume fills without a compaction', async (co
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
 });
 
+test('merging tiny tables makes no room, so the dead records are freed too', async (context) => {
+  const { volume, backend, directory, write, compact } = await createSubject(context);
+  await write(upTo(200));
+  await write(upTo(40));
+  // So many that their region seems to gain most.
+  for (const _ of upTo(60)) await write([0], '1');
+  volume.freeBytes = 57 << 20;
+  await compact();
+  await until(() => usedBytesOf(directory) < backend.liveBytes + (2 << 20));
+});
+
 test('a volume that is nearly full recovers through the regions that are mostly dead', async (context) => {
   const { volume, backend, directory, write, compact } = await createSubject(context);
   await write(upTo(300).map((at) => at % 10));

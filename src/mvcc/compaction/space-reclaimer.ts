@@ -140,28 +140,32 @@ export class SpaceReclaimer {
 
   async #keepDiskLimits(): Promise<void> {
     const { space, store } = this.#dependencies;
-    const roomBytes = (await store.roomFor('optional')) - store.wantedBytes;
+    let roomBytes = (await store.roomFor('optional')) - store.wantedBytes;
     if (roomBytes <= 0) await store.writeTables();
     const regions = (await store.regions()).map(uncounted);
-    const deadBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -store.liveBytes);
+    let deadBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -store.liveBytes);
     // If they are over their allowance already, not before half of the room has gone.
     const halfBytes = roomBytes > 0 ? roomBytes / 2 : -Infinity;
     this.#checkBelowRoomBytes = roomBytes > deadBytes ? deadBytes : halfBytes;
-    const crowdingBytes = deadBytes - allowanceOf(deadBytes, roomBytes);
-    const overShareBytes = deadBytes - store.liveBytes * TOLERATED_SHARE - this.#toleratedBytes;
-    let excessBytes = Math.max(crowdingBytes, overShareBytes);
-    if (excessBytes <= 0) return;
+    const isCrowding = deadBytes > allowanceOf(deadBytes, roomBytes);
+    const shareBytes = store.liveBytes * TOLERATED_SHARE + this.#toleratedBytes;
+    const excess = (): number =>
+      deadBytes - Math.min(allowanceOf(deadBytes, roomBytes), shareBytes);
+    if (excess() <= 0) return;
     await subtractLive(regions, space, this.#scope);
     for (const region of regions.toSorted((a, b) => deadShareOf(b) - deadShareOf(a))) {
       const share = deadShareOf(region);
       if (this.#scope.isClosed) break;
       // A later compaction may have left cheaper work.
       const isOutdated = this.#isWanted && this.#freedBytes > 0;
-      if (share < CHEAP_DEAD_SHARE && (excessBytes <= 0 || isOutdated)) break;
-      if (share < MIN_DEAD_SHARE && !(crowdingBytes > 0 && isSurelyDead(region))) continue;
+      if (share < CHEAP_DEAD_SHARE && (excess() <= 0 || isOutdated)) break;
+      if (share < MIN_DEAD_SHARE && !(isCrowding && isSurelyDead(region))) continue;
       // What it takes to free the rest of the excess at this rate.
-      const leftBytes = (Math.max(excessBytes, region.deadBytes) * (1 - share)) / share;
-      if (await this.#rewrite(region, leftBytes)) excessBytes -= region.deadBytes;
+      const leftBytes = (Math.max(excess(), region.deadBytes) * (1 - share)) / share;
+      if (!(await this.#rewrite(region, leftBytes))) continue;
+      deadBytes -= region.deadBytes;
+      // The overhead of tables counts as dead, but it takes no disk space.
+      roomBytes += region.deadBytes - (region.usedBytes - region.diskBytes);
     }
   }
 
