@@ -1,12 +1,18 @@
 /** Undos under a real API server and its controllers, which are never restarted. Each is followed by a rollout and a scaling. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { after, before, describe, mock, test } from 'node:test';
+import { Cluster } from '../../src/cli/transfer/cluster.js';
+import type { TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { type Store, startStore } from '../cli/transfer/support.js';
 import { CleanupList } from '../support/cleanup.js';
 import { UNLESS_FULL } from '../support/size.js';
+import { waitUntil } from '../support/wait.js';
 import { startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient } from './support/client.js';
 import { NODE, podSpec, Shop } from './support/shop.js';
+
+const ORPHAN =
+  /^\/registry\/(?:replicasets|controllerrevisions|pods|persistentvolumeclaims)\/(\w+)/;
 
 const cleanup = new CleanupList();
 let store: Store;
@@ -27,6 +33,41 @@ const undo = (shop: Shop, revision: number, ...flags: string[]) =>
 async function remove(shop: Shop): Promise<void> {
   await shop.call('DELETE', `${shop.workload}/web`);
   await shop.untilServing('nothing', 0);
+}
+
+async function orphan(shop: Shop, workload = shop.workload, name = 'web'): Promise<void> {
+  await shop.call('DELETE', `${workload}/${name}?propagationPolicy=Orphan`);
+  await shop.until('its end', async () => (await shop.list(workload)).length === 0);
+}
+
+/** In these namespaces, the write of an orphan waits until its controller has written it. */
+const lateNamespaces = new Set<string>();
+
+function delayLateWrites(): void {
+  const { call } = Cluster.prototype;
+  mock.method(
+    Cluster.prototype,
+    'call',
+    async function (this: Cluster, method: never, request: Partial<TxnRequest>) {
+      const [{ key = '', modRevision = 0 } = {}] = request.compare ?? [];
+      if (lateNamespaces.has(ORPHAN.exec(`${key}`)?.[1] ?? '')) {
+        await waitUntil(
+          `the adoption of ${key}`,
+          async () => (await store.client.range(`${key}`)).kvs[0]?.modRevision !== modRevision,
+        );
+      }
+      return call.call(this, method, request);
+    },
+  );
+}
+
+async function undoAfterAdoption(shop: Shop, good: number): Promise<void> {
+  lateNamespaces.add(shop.name);
+  const since = await store.revision();
+  assert.match(await undo(shop, good), /to replace/);
+  // As after an interruption.
+  const again = `undo --kubernetes-namespace=${shop.name} --rev=${good} --unchanged-since=${since}`;
+  assert.doesNotMatch(await store.kvorum(again), /changed meanwhile/);
 }
 
 /** Makes a mistake after the revision `good`, and undoes it. */
@@ -74,6 +115,14 @@ const OF_EACH_WORKLOAD: Record<string, Mistake> = {
       await owner(),
     ]);
   },
+  async 'a deletion that left orphans'(shop, good) {
+    await orphan(shop);
+    await undo(shop, good);
+  },
+  async 'a deletion that left orphans, which their controller adopts first'(shop, good) {
+    await orphan(shop);
+    await undoAfterAdoption(shop, good);
+  },
 };
 
 const OTHERS: Record<string, Mistake> = {
@@ -87,10 +136,37 @@ const OTHERS: Record<string, Mistake> = {
     await shop.until('no slice', async () => (await shop.list('endpointslices')).length === 0);
     await undo(shop, good);
   },
-  async 'a deletion that left orphans'(shop, good) {
-    await shop.call('DELETE', 'deployments/web?propagationPolicy=Orphan');
-    await shop.until('its end', async () => (await shop.list('deployments')).length === 0);
-    await undo(shop, good);
+  async 'a deletion that left a claim, which its controller adopts first'(shop) {
+    const labels = { app: 'db' };
+    const [accessModes, size] = [['ReadWriteOnce'], { storage: '1Mi' }];
+    await client.create('/api/v1/persistentvolumes', {
+      metadata: { name: shop.name },
+      spec: { accessModes, capacity: size, hostPath: { path: '/data' } },
+    });
+    const spec = {
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: podSpec('db') },
+      volumeClaimTemplates: [
+        { metadata: { name: 'data' }, spec: { accessModes, resources: { requests: size } } },
+      ],
+      persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Delete' },
+    };
+    const { metadata } = await shop.call('POST', 'statefulsets', {
+      metadata: { name: 'db' },
+      spec,
+    });
+    const isOwned = async () => {
+      const [claim] = await shop.list('persistentvolumeclaims');
+      const isBound = claim?.status.phase === 'Bound';
+      return isBound && claim.metadata.ownerReferences?.[0]?.uid === metadata.uid;
+    };
+    await shop.until('its claim', isOwned);
+    const running = 'pods?labelSelector=app=db&fieldSelector=status.phase=Running';
+    await shop.until('its pod', async () => (await shop.list(running)).length === 1);
+    const good = await store.revision();
+    await orphan(shop, 'statefulsets', 'db');
+    await undoAfterAdoption(shop, good);
+    assert.ok(await isOwned());
   },
   async 'a deletion, with the record of an earlier rollout'(shop) {
     for (const image of ['earlier', 'good']) await shop.change(image, 2);
@@ -222,6 +298,7 @@ describe('the cluster follows a rollout and a scaling after the undo of', {
   concurrency: 4,
 }, () => {
   before(async () => {
+    delayLateWrites();
     store = await startStore(cleanup);
     const server = await startApiServer(cleanup, { etcdServers: [store.member.clientUrl] });
     client = server.client;

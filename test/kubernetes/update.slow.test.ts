@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { EditedObject, toJson } from '../../src/kubernetes/restore/edited-object.js';
-import { asUpdate } from '../../src/kubernetes/restore/update.js';
+import { asUpdate, isAsWanted } from '../../src/kubernetes/restore/update.js';
 import { readStoredValue } from '../../src/kubernetes/stored-value.js';
 import { testDataPath } from '../support/repository.js';
 import { readKnown } from './known-objects.js';
@@ -49,6 +49,18 @@ test('the status goes back when that is asked for', () => {
   for (const value of OBJECTS) {
     const result = asUpdate(edited(value, 1, 'a', true), edited(value, 2, 'b', false), false);
     assert.deepEqual(decoded(result).status, decoded(value).status);
+  }
+});
+
+test('an object is as wanted whatever controllers report, but not with another label or UID', () => {
+  for (const value of OBJECTS) {
+    const [wanted, reported] = [edited(value, 1, 'good', false), edited(value, 2, 'good', true)];
+    assert.ok(isAsWanted(wanted, reported, true));
+    assert.equal(isAsWanted(wanted, reported, false), decoded(value).status === undefined);
+    assert.ok(!isAsWanted(wanted, edited(value, 2, 'bad', true), true));
+    const other = new EditedObject(reported);
+    other.delete(['metadata', 'uid']);
+    assert.ok(!isAsWanted(wanted, other.toBytes(), true));
   }
 });
 

@@ -4,7 +4,7 @@ import { isRolloutRecord, objectOf, readable } from '../../kubernetes/restore/in
 import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
 import { isRefusal } from './cluster.js';
-import { type Change, isSame, type Plan } from './plan.js';
+import type { Change, Plan } from './plan.js';
 import { inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
 
@@ -115,7 +115,7 @@ async function writeGuarded(plan: Plan, change: Change, renewals = 0): Promise<O
   if (succeeded) return 'done';
   const current = responses[0]?.responseRange?.kvs[0];
   if (current === undefined) return deletes ? 'done' : 'changed';
-  if (!deletes && isSame(current, change)) return 'done';
+  if (!deletes && (await plan.hasBecome(change, current))) return 'done';
   if (guard === 0 && isRolloutRecord(change)) return 'done';
   const renewed = renewals < MAX_RENEWALS ? await plan.renew(change, current) : undefined;
   return renewed === undefined ? 'changed' : writeGuarded(plan, renewed, renewals + 1);

@@ -57,7 +57,7 @@ export interface PlanOptions extends CheckOptions {
 const ROUND_BYTES = 32 * 1024 * 1024;
 const SET_ENTRY_BYTES = 64;
 
-export const isSame = (current: Entry | undefined, wanted: Entry): boolean =>
+const isSame = (current: Entry | undefined, wanted: Entry): boolean =>
   current?.lease === wanted.lease && current.value.equals(wanted.value);
 
 /**
@@ -147,6 +147,12 @@ export class Plan {
     }
   }
 
+  /** For a key that has changed meanwhile: whether it has become what was to be written. */
+  async hasBecome(wanted: Entry, current: Entry | undefined): Promise<boolean> {
+    if (current?.lease !== wanted.lease) return false;
+    return isSame(current, wanted) || this.objects.controllers.hasBecome(wanted, current.value);
+  }
+
   /** For a write whose key has changed since the plan was made: the same write again, unless people have changed it. */
   async renew(change: Change, current: KeyValue): Promise<Change | undefined> {
     if (change.guard === 0 || (await this.#hasChanged(current, this.present.revision)))
@@ -208,7 +214,8 @@ export class Plan {
     const value = await this.objects.controllers.valueFor(entry, current?.value);
     if (value === undefined) return { ...wanted, action: 'running' };
     if (isSame(current, { ...wanted, value })) return { ...wanted, action: 'same' };
-    if (hasChanged) return { ...wanted, action: 'changed' };
+    if (hasChanged)
+      return { ...wanted, action: (await this.hasBecome(wanted, current)) ? 'same' : 'changed' };
     if (!(await this.objects.admits(entry, current))) return { ...wanted, action: 'unsafe' };
     if (entry.lease !== 0n) this.leased[hasEnded ? 'ended' : 'alive']++;
     return { ...wanted, value, action: current === undefined ? 'create' : 'replace' };

@@ -5,7 +5,7 @@
 import { namespaceOf, resourceOf } from '../keys.js';
 import { mayBeObject, objectOf, readable, type StoredPair } from './objects.js';
 import type { Surveys } from './surveys.js';
-import { asUpdate, haveSameStatus, withOwners } from './update.js';
+import { asUpdate, haveSameStatus, isAsWanted, withOwners } from './update.js';
 
 /** Controllers make these again. Not so a Secret or a claim that they own: its content would be another. */
 const RUNNING_STATE = [
@@ -82,6 +82,13 @@ export class Controllers {
     const location = await this.#locate(later);
     const value = location && (await this.#keepsStatus(location)) ? await earlier() : undefined;
     return value !== undefined && asUpdate(value, later.value, true) === later.value;
+  }
+
+  /** Whether a write has become needless. An owner that is back may adopt its orphans before their turn. */
+  async hasBecome(wanted: StoredPair, current: Buffer): Promise<boolean> {
+    const location = await this.#locate(wanted);
+    if (location === undefined) return false;
+    return isAsWanted(wanted.value, current, await this.#keepsStatus(location));
   }
 
   /** The status of a custom resource may be data that people wrote, or that nobody writes again. */

@@ -35,15 +35,12 @@ export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean):
     WORKLOAD.test(now.kind) && agreeOn(SELECTOR) && UID.test(then.id) && UID.test(now.id);
   if (then.id !== now.id && !isSameWorkload) return wanted;
 
-  const kept = next.hasFormOf(running)
-    ? [...IDENTITY, ...(keepsStatus ? [STATUS] : []), ...(RUNNING_FIELDS.get(now.kind) ?? [])]
-    : [];
+  const kept = next.hasFormOf(running) ? [...IDENTITY, ...runningPaths(now.kind, keepsStatus)] : [];
   const generations = [GENERATION, TEMPLATE_GENERATION].filter((path) =>
     /^\d{1,15}$/.test(String(running.get(path))),
   );
   if (generations.length === 0 && kept.every(agreeOn)) return wanted;
-  const ignored = [...kept, ...BOOKKEEPING];
-  if (without(wanted, ignored).equals(without(current, ignored))) return current;
+  if (differOnlyIn(wanted, current, kept)) return current;
 
   for (const path of kept) next.copy(path, running);
   for (const path of generations) {
@@ -51,6 +48,13 @@ export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean):
     next.set(path, path === GENERATION ? raised : String(raised));
   }
   return next.toBytes();
+}
+
+/** Whether `current` is the object `wanted`, apart from its bookkeeping and what controllers write. */
+export function isAsWanted(wanted: Buffer, current: Buffer, keepsStatus: boolean): boolean {
+  const [then, now] = [wanted, current].map((value) => readable(objectOf({ value })));
+  if (then === undefined || then.id !== now?.id || then.kind !== now.kind) return false;
+  return differOnlyIn(wanted, current, runningPaths(now.kind, keepsStatus));
 }
 
 /** `successors` maps the old UID of a workload to the one that it keeps. Under the old one, its claims would be deleted. */
@@ -70,8 +74,16 @@ export function withOwners(value: Buffer, successors: ReadonlyMap<string, string
 export const haveSameStatus = (one: Buffer, other: Buffer): boolean =>
   toJson(new EditedObject(one).get(STATUS)) === toJson(new EditedObject(other).get(STATUS));
 
-function without(value: Buffer, paths: readonly Path[]): Buffer {
-  const object = new EditedObject(value);
-  for (const path of paths) object.delete(path);
-  return object.toBytes();
+function runningPaths(kind: string, keepsStatus: boolean): Path[] {
+  return [...(keepsStatus ? [STATUS] : []), ...(RUNNING_FIELDS.get(kind) ?? [])];
+}
+
+/** Whether they are equal apart from `paths` and their bookkeeping. */
+function differOnlyIn(one: Buffer, other: Buffer, paths: readonly Path[]): boolean {
+  const restOf = (value: Buffer): Buffer => {
+    const object = new EditedObject(value);
+    for (const path of [...paths, ...BOOKKEEPING]) object.delete(path);
+    return object.toBytes();
+  };
+  return restOf(one).equals(restOf(other));
 }

@@ -22,7 +22,7 @@ export interface Item extends KubernetesObject {
     holderIdentity: string;
     replicas: number;
   };
-  readonly status: { podIP?: string; completionTime?: string };
+  readonly status: { phase?: string; podIP?: string; completionTime?: string };
   readonly endpoints?: { addresses: string[] }[];
   readonly subsets?: { addresses?: { ip: string }[] }[];
 }
