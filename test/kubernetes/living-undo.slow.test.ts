@@ -211,6 +211,27 @@ const OTHERS: Record<string, Mistake> = {
     assert.equal((await shop.list('pods?labelSelector=job-name=a')).length, 1);
     assert.equal((await shop.call('GET', 'leases/a')).spec.holderIdentity, 'new');
   },
+  async 'a new Event, which recurs meanwhile like an old one'(shop) {
+    const involvedObject = { kind: 'Service', namespace: shop.name, name: 'web' };
+    const report = (name: string) =>
+      shop.call('POST', 'events', { metadata: { name }, involvedObject, count: 1 });
+    const recur = (name: string, count: number) =>
+      shop.call('PATCH', `events/${name}`, {
+        count,
+        lastTimestamp: `2026-01-0${count}T00:00:00Z`,
+        series: { count, lastObservedTime: `2026-01-0${count}T00:00:00.000000Z` },
+      });
+    const good = Number((await report('old')).metadata.resourceVersion);
+    await report('new');
+    const since = (await recur('old', 2)).metadata.resourceVersion;
+    for (const name of ['old', 'new']) {
+      await recur(name, 3);
+      const line = `undo /registry/events/${shop.name}/${name} --rev=${good} --delete-newer --yes`;
+      assert.doesNotMatch(await store.kvorum(`${line} --unchanged-since=${since}`), /meanwhile/);
+    }
+    assert.equal((await shop.call<{ count: number }>('GET', 'events/old')).count, 3);
+    assert.deepEqual(await shop.list('events?fieldSelector=metadata.name=new'), []);
+  },
   async 'a pod, a slice and Endpoints that people wrote'(shop) {
     const metadata = { name: 'own', labels: { is: 'good' } };
     const objects = {

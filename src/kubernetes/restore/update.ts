@@ -17,6 +17,7 @@ const IDENTITY = ['uid', 'creationTimestamp'].map((name) => ['metadata', name]);
 const RUNNING_FIELDS: ReadonlyMap<string, readonly Path[]> = new Map([
   ['Pod', ['nodeName', 'schedulingGates', 'ephemeralContainers'].map((name) => ['spec', name])],
   ['PersistentVolumeClaim', [['spec', 'volumeName']]],
+  ['Event', ['count', 'lastTimestamp', 'series'].map((name) => [name])],
   ['apps/Deployment', [['metadata', 'annotations', 'deployment.kubernetes.io/revision']]],
 ]);
 
