@@ -25,7 +25,8 @@ const ALLOWED = {
   'base/random.ts': ['randomness'],
   // Its methods only have the names of Node's timers.
   'base/scope.ts': ['timers'],
-  'storage/disk.ts': ['disk'],
+  // Runs stat(1) for what Node's statfs leaves out.
+  'storage/disk.ts': ['disk', 'threads'],
   // Part of the real disk, and of reading certificates.
   'base/pipes.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],

@@ -4,12 +4,25 @@
  * callbacks because they are frequent; all other methods return promises.
  */
 
+import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
-import { link, mkdir, open, readdir, rename, rm, stat, statfs, unlink } from 'node:fs/promises';
+import {
+  link,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  statfs,
+  unlink,
+} from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { type Clock, sleep, systemClock } from '../base/clock.js';
 import { blocksOfPipe, isPipe, readPipe } from '../base/pipes.js';
-import { isLocked } from './file-locks.js';
+import { deviceNumbersOf, isLocked } from './file-locks.js';
+import { SpaceMeter, type SpaceSource } from './file-system-space.js';
 
 /** Called once, with `null` on success, and never during the call that received it. */
 export type DiskCallback = (error: Error | null) => void;
@@ -69,9 +82,12 @@ export interface Disk {
   fileSizeBytes(path: string): Promise<number>;
   /** When the file was last modified, in system time; undefined if unknown. */
   writtenUnixMs(path: string): Promise<number | undefined>;
-  /** The space available to this process on the file system of `path`; infinite if that reports no size. */
+  /**
+   * The space that this process may use on the file system of `path`; infinite if that reports no size. Decide by
+   * `freeBytesIn` (`free-bytes.ts`), which checks a report of 0.
+   */
   freeBytes(path: string): Promise<number>;
-  /** The free space beyond that, which is reserved for root. */
+  /** The free space beyond that: a reserve that is not known to be for this process. */
   reservedBytes?(path: string): Promise<number>;
   /** The size of that file system; 0 if it reports none. */
   sizeBytes?(path: string): Promise<number>;
@@ -248,13 +264,29 @@ export function syncFile({ fd }: { readonly fd: number }): Promise<void> {
   return promised((done) => fs.fsync(fd, done));
 }
 
-/** ramfs, a tmpfs without a limit and some FUSE file systems report no blocks at all. They are not full. */
-export function freeBytesOf({
-  blocks,
-  bavail,
-  bsize,
-}: Pick<fs.StatsFs, 'blocks' | 'bavail' | 'bsize'>): number {
-  return blocks === 0 && bavail === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+const STAT_TIMEOUT_MS = 5000;
+
+export const systemSpaceSource: SpaceSource = {
+  statfs: (path) => statfs(path),
+  deviceOf: async (path) => deviceNumbersOf((await stat(path, { bigint: true })).dev).join(':'),
+  readOwn: (name) => readFile(`/proc/self/${name}`, 'utf8'),
+  async askFrsize(path) {
+    // A library may run with any PATH.
+    const options = { env: { ...process.env, PATH: '/usr/bin:/bin' }, timeout: STAT_TIMEOUT_MS };
+    const { stdout } = await promisify(execFile)('stat', ['-f', '-c', '%S', '--', path], options);
+    return Number(stdout);
+  },
+};
+
+function spaceOn(
+  platform: NodeJS.Platform,
+): Pick<Disk, 'freeBytes' | 'reservedBytes' | 'sizeBytes'> {
+  const meter = new SpaceMeter({ platform }, { source: systemSpaceSource, clock: systemClock });
+  return {
+    freeBytes: async (path) => (await meter.measure(path)).freeBytes,
+    reservedBytes: async (path) => (await meter.measure(path)).reservedBytes,
+    sizeBytes: async (path) => (await meter.measure(path)).sizeBytes,
+  };
 }
 
 /** Two seconds in all. */
@@ -311,17 +343,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
   async writtenUnixMs(path) {
     return Math.ceil((await stat(path)).mtimeMs);
   },
-  async freeBytes(path) {
-    return freeBytesOf(await statfs(path));
-  },
-  async reservedBytes(path) {
-    const { bfree, bavail, bsize } = await statfs(path);
-    return (bfree - bavail) * bsize;
-  },
-  async sizeBytes(path) {
-    const { blocks, bsize } = await statfs(path);
-    return blocks * bsize;
-  },
+  ...spaceOn(platform),
   async readDirectory(path) {
     return (await readdir(path)).sort();
   },

@@ -9,10 +9,17 @@ import { basename, dirname, join, resolve } from 'node:path';
 export async function isLocked(path: string): Promise<boolean> {
   const locks = await readFile('/proc/locks', 'utf8').catch(() => '');
   const { dev, ino } = await stat(path, { bigint: true });
-  const major = ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn);
-  const minor = (dev & 0xffn) | ((dev >> 12n) & ~0xffn);
+  const [major, minor] = deviceNumbersOf(dev);
   const hex = (value: bigint): string => value.toString(16).padStart(2, '0');
   return locks.includes(` ${hex(major)}:${hex(minor)}:${ino} `);
+}
+
+/** Linux's two numbers in the `dev` of a file. */
+export function deviceNumbersOf(dev: bigint): [major: bigint, minor: bigint] {
+  return [
+    ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn),
+    (dev & 0xffn) | ((dev >> 12n) & ~0xffn),
+  ];
 }
 
 /** The directories that this process has reserved for itself. */

@@ -59,18 +59,19 @@ export async function* whileRoom<Block extends Uint8Array>(
 
 /**
  * The free space in a directory; infinite if it is unknown. A report of 0 need not be true: some file systems of FUSE
- * never report more, and ext4 has a reserve for root. A write shows whether it is.
+ * never report more, and an overlay hides whose the reserve below it is. A write shows whether it is.
  */
-async function freeBytesIn(disk: Disk, directory: string): Promise<number> {
+export async function freeBytesIn(disk: Disk, directory: string): Promise<number> {
   // If the directory is gone or the disk is broken, the caller's next step reports that.
   const ask = (): Promise<number> =>
     disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
   const reportedBytes = await ask();
   if (reportedBytes > 0 || !(await canWrite(disk, join(directory, PROBE)))) return reportedBytes;
+  // Somebody may have made room since the first report. Then the write says nothing about a reserve.
+  const laterBytes = await ask();
+  if (laterBytes > 0) return laterBytes;
   const reservedBytes = (await disk.reservedBytes?.(directory).catch(() => 0)) ?? 0;
-  if (reservedBytes > 0) return Math.max(0, reservedBytes - UNUSABLE_BYTES);
-  // Somebody may have made room since the first report.
-  return (await ask()) || Number.POSITIVE_INFINITY;
+  return reservedBytes > 0 ? Math.max(0, reservedBytes - UNUSABLE_BYTES) : Number.POSITIVE_INFINITY;
 }
 
 async function canWrite(disk: Disk, path: string): Promise<boolean> {

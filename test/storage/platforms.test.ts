@@ -6,14 +6,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import {
-  type Disk,
-  diskOf,
-  freeBytesOf,
-  nodeDisk,
-  promised,
-  whenUnused,
-} from '../../src/storage/disk.js';
+import { type Disk, diskOf, nodeDisk, promised, whenUnused } from '../../src/storage/disk.js';
 import { createWal } from '../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { needsLinux } from '../support/platforms.js';
@@ -79,10 +72,4 @@ test('on Windows, a rename waits for a file that is in use, but not for ever', a
   await assert.doesNotReject(failing(['EPERM', 'EBUSY']));
   await assert.rejects(failing(['ENOENT']), /ENOENT/);
   await assert.rejects(failing(Array(100).fill('EPERM')), /EPERM/);
-});
-
-test('a file system that reports no size is not taken for a full one', () => {
-  assert.equal(freeBytesOf({ blocks: 0, bavail: 0, bsize: 4096 }), Number.POSITIVE_INFINITY);
-  assert.equal(freeBytesOf({ blocks: 100, bavail: 0, bsize: 4096 }), 0);
-  assert.equal(freeBytesOf({ blocks: 100, bavail: 2, bsize: 4096 }), 8192);
 });

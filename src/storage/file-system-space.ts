@@ -1,0 +1,96 @@
+/** What `statfs` means for this process: in which unit it counts, and whether the reserve for root is ours. */
+import type { Clock } from '../base/clock.js';
+import { devicesWithOwnReserve, EXT4_KEPT_BLOCKS, EXT4_TYPE } from './ext4-reserve.js';
+
+export interface FileSystemSpace {
+  /** What this process may use; infinite if the file system reports no size. */
+  readonly freeBytes: number;
+  /** The free space beyond that. */
+  readonly reservedBytes: number;
+  readonly sizeBytes: number;
+}
+
+/** The answer of `statfs`. Older versions of Node.js leave `frsize` out. */
+export interface BlockCounts {
+  readonly type: number;
+  readonly bsize: number;
+  readonly frsize?: number;
+  readonly blocks: number;
+  readonly bfree: number;
+  readonly bavail: number;
+}
+
+/** The calls to the operating system. */
+export interface SpaceSource {
+  statfs(path: string): Promise<BlockCounts>;
+  /** The device of a file, as `major:minor`. */
+  deviceOf(path: string): Promise<string>;
+  /** A file in `/proc/self`. */
+  readOwn(name: string): Promise<string>;
+  /** Gets `frsize` without the help of Node.js. */
+  askFrsize(path: string): Promise<number>;
+}
+
+/** Free space is measured after each MiB of writes, and a machine can have thousands of mounts to read through. */
+const MOUNTS_VALID_MS = 5000;
+/** Up to this size, `bsize` is taken for the unit. Local file systems report the same for both. */
+const USUAL_BLOCK_BYTES = 4096;
+
+export class SpaceMeter {
+  readonly #isLinux: boolean;
+  readonly #source: SpaceSource;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  /** By device and `bsize`: one entry for each file system that this process writes to. */
+  readonly #units = new Map<string, Promise<number>>();
+  #ownReserves: Promise<ReadonlySet<string>> = Promise.resolve(new Set());
+  #mountsReadMs = -Infinity;
+
+  constructor(
+    { platform }: { readonly platform: NodeJS.Platform },
+    { source, clock }: { readonly source: SpaceSource; readonly clock: Pick<Clock, 'nowMs'> },
+  ) {
+    this.#isLinux = platform === 'linux';
+    this.#source = source;
+    this.#clock = clock;
+  }
+
+  async measure(path: string): Promise<FileSystemSpace> {
+    const counts = await this.#source.statfs(path);
+    const { blocks, bfree, bavail } = counts;
+    // ramfs, a tmpfs without a limit and some FUSE file systems report no blocks at all. They are not full.
+    if (blocks === 0 && bavail === 0)
+      return { freeBytes: Infinity, reservedBytes: 0, sizeBytes: 0 };
+    const unitBytes = await this.#unitBytes(path, counts);
+    const usable = (await this.#ownsReserve(path, counts)) ? bfree - EXT4_KEPT_BLOCKS : bavail;
+    return {
+      freeBytes: usable * unitBytes,
+      reservedBytes: Math.max(0, bfree - usable) * unitBytes,
+      sizeBytes: blocks * unitBytes,
+    };
+  }
+
+  /**
+   * Linux counts blocks in `frsize`. `bsize` is the best size for a write, which on virtiofs is 256 times as much. A
+   * large `bsize` can also be the unit, as on ZFS and NFS, so it cannot be guessed.
+   */
+  async #unitBytes(path: string, { frsize, bsize }: BlockCounts): Promise<number> {
+    if (frsize !== undefined || !this.#isLinux || bsize <= USUAL_BLOCK_BYTES)
+      return frsize || bsize;
+    const key = `${await this.#source.deviceOf(path)} ${bsize}`;
+    const unit = this.#units.get(key) ?? this.#source.askFrsize(path).catch(() => 0);
+    this.#units.set(key, unit);
+    return (await unit) || bsize;
+  }
+
+  /** On other file systems, the blocks beyond `bavail` may be for metadata, or for the root of another machine. */
+  async #ownsReserve(path: string, { type, bfree, bavail }: BlockCounts): Promise<boolean> {
+    if (!this.#isLinux || type !== EXT4_TYPE || bfree - EXT4_KEPT_BLOCKS <= bavail) return false;
+    if (this.#clock.nowMs() - this.#mountsReadMs >= MOUNTS_VALID_MS) {
+      this.#mountsReadMs = this.#clock.nowMs();
+      // A passing failure, such as a lack of descriptors, must not make the disk look full.
+      const known = this.#ownReserves;
+      this.#ownReserves = devicesWithOwnReserve(this.#source).catch(() => known);
+    }
+    return (await this.#ownReserves).has(await this.#source.deviceOf(path));
+  }
+}
