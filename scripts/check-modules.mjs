@@ -50,7 +50,17 @@ const MODULES = {
   ],
   tracing: ['base', 'proto', 'transport'],
   audit: ['base', 'proto', 'transport'],
-  findings: ['base', 'proto', 'membership', 'peer', 'backup', 'server', 'start', 'transport'],
+  findings: [
+    'base',
+    'proto',
+    'storage',
+    'membership',
+    'peer',
+    'backup',
+    'server',
+    'start',
+    'transport',
+  ],
   api: [
     'base',
     'proto',

@@ -1,4 +1,5 @@
 import type { KvorumServer } from '../server/index.js';
+import { freeBytesIn } from '../storage/free-bytes.js';
 import { anyOf, type Found, sizeText } from './catalog.js';
 
 /** One WAL file. */
@@ -26,8 +27,7 @@ export class FreeSpace {
     const full: string[] = [];
     const low: string[] = [];
     for (const [directory, wantedBytes] of wanted) {
-      // Not every file system reports its free space.
-      const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+      const freeBytes = await freeBytesIn(disk, directory);
       if (freeBytes >= wantedBytes) continue;
       const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
       (freeBytes < FULL_BYTES ? full : low).push(text);

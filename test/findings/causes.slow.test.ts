@@ -186,6 +186,14 @@ test('a disk fills up, which is logged once', async () => {
   await finds([]);
 });
 
+test('a disk that reports no free space, but takes writes, is not full', async (context) => {
+  const { cluster, put, logged } = await start(ONE);
+  context.mock.method(serverOf(cluster.a).disk, 'freeBytes', async () => 0);
+  await put('k', 'v');
+  await cluster.run(20_000);
+  assert.deepEqual(logged, []);
+});
+
 test('the store nears its quota, and reaches it', async () => {
   const { finds, put, call } = await start({ ...ONE, server: { quotaBackendBytes: 100_000 } });
   await put('k', 'x'.repeat(85_000));

@@ -6,6 +6,7 @@ import { findEtcdDatabase } from '../../server/member-marker.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { isLocked } from '../../storage/file-locks.js';
+import { freeBytesIn } from '../../storage/free-bytes.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { listSegments } from '../../storage/wal/index.js';
 import { withStoreOfFile } from '../restore/file-hash.js';
@@ -70,7 +71,7 @@ export async function checkMigration(
       checkRecord,
     );
     const sizeBytes = await disk.fileSizeBytes(path);
-    const room = 'dataDir' in subject ? await disk.freeBytes(subject.dataDir) : sizeBytes;
+    const room = 'dataDir' in subject ? await freeBytesIn(disk, subject.dataDir) : sizeBytes;
     if (room < sizeBytes) {
       throw new MigrationRefusedError(notEnoughSpace(room, sizeBytes));
     }

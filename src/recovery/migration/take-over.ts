@@ -9,6 +9,7 @@ import { consistentIndexOf } from '../../server/snapshots/recovery.js';
 import { BackendLockedError, moveIntoPlace, removeReplaced } from '../../storage/backend/index.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
+import { freeBytesIn } from '../../storage/free-bytes.js';
 import { startingSnapshot, WalError, walExists } from '../../storage/wal/index.js';
 import { convertSource } from './convert-source.js';
 import { notEnoughSpace } from './errors.js';
@@ -121,7 +122,7 @@ async function fullDiskError(
   disk: Disk,
 ): Promise<DataDirectoryError | undefined> {
   const neededBytes = await disk.fileSizeBytes(path);
-  const freeBytes = await disk.freeBytes(memberDirectory);
+  const freeBytes = await freeBytesIn(disk, memberDirectory);
   if (isDataError(cause) || freeBytes >= neededBytes) return undefined;
   return new DataDirectoryError(
     `${path} could not be converted: ${notEnoughSpace(freeBytes, neededBytes)}. Nothing was changed: free disk space, or start ` +

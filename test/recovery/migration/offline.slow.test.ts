@@ -66,6 +66,15 @@ describe('a rehearsal', () => {
     assert.deepEqual((await checkMigration({ snapshotPath }, TOOLS)).hash, found.hash);
   });
 
+  it('passes on a disk that reports no free space, but takes writes', async (test) => {
+    const dataDir = join(temporaryDirectory(test), 'data');
+    unpackRecorded('3.7.1', dataDir);
+    const before = filesOf(dataDir);
+    const disk = { ...TOOLS.disk, freeBytes: async () => 0, reservedBytes: async () => 0 };
+    await checkMigration({ dataDir, walDir: '' }, { ...TOOLS, disk });
+    assert.deepEqual(filesOf(dataDir), before);
+  });
+
   it('tells why kvorum would not start, and changes nothing', async (test) => {
     const dataDir = join(temporaryDirectory(test), 'data');
     unpackRecorded('3.7.1', dataDir);
