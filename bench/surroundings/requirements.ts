@@ -18,13 +18,17 @@ function device(path: string): Requirement {
   return { title: `the device ${path}`, isMet: () => existsSync(path) };
 }
 
-export const FOR_DELAY: readonly Requirement[] = [
+export const FOR_ISOLATION: readonly Requirement[] = [
   { title: 'root', isMet: () => process.getuid?.() === 0 },
-  device('/dev/net/tun'),
   program('unshare', 'util-linux'),
   program('setpriv', 'util-linux'),
-  program('cc', 'gcc'),
   program('ip', 'iproute2'),
+];
+
+export const FOR_DELAY: readonly Requirement[] = [
+  ...FOR_ISOLATION,
+  device('/dev/net/tun'),
+  program('cc', 'gcc'),
 ];
 
 export const FOR_ROWS: readonly Requirement[] = [
