@@ -18,6 +18,7 @@ import { gateLearner } from './learner-gate.js';
 import { leaseMethods } from './lease/lease.js';
 import { createLimits } from './limits/limits.js';
 import { maintenanceMethods } from './maintenance.js';
+import { whileInService } from './out-of-service.js';
 import { withPrecedence } from './precedence.js';
 import { ResponseHeaders } from './response-header.js';
 import { requireLeader } from './rpc.js';
@@ -114,6 +115,7 @@ function wrappersOf(
     audit,
     // Only labels methods for the transport; those above must keep the label.
     withPrecedence,
+    (methods) => whileInService(methods, server.raft.service),
     // A learner refuses a method whoever calls it and whether there is a leader, as in etcd.
     (methods) => gateLearner(methods, () => server.isLearner, { servesReads: learnerReads }),
     // Before the access check, which may wait for a leader.

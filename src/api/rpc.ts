@@ -150,19 +150,19 @@ function withLeader(
 }
 
 /** Wraps the receiver of a call that `monitor` may end. */
-function watched(
+export function watched(
   receiver: StreamReceiver,
   call: StreamCall,
-  monitor: LeaderMonitor,
+  monitor: Pick<LeaderMonitor, 'add' | 'delete'>,
 ): StreamReceiver {
   monitor.add(call);
   return {
     message: (bytes) => receiver.message(bytes),
     halfClosed: () => receiver.halfClosed(),
     drained: () => receiver.drained(),
-    closed() {
+    closed(error) {
       monitor.delete(call);
-      receiver.closed();
+      receiver.closed(error);
     },
   };
 }

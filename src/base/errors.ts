@@ -201,5 +201,9 @@ export function causesOf(error: unknown): NodeJS.ErrnoException[] {
   return causes;
 }
 
+/** LevelDB's errors have no code. */
+export const isNoSpace = ({ code, message }: NodeJS.ErrnoException): boolean =>
+  code === 'ENOSPC' || message.includes('No space left on device');
+
 /** The `code` of the error for a server whose certificate is not valid for the name that was dialed. */
 export const WRONG_HOST_CODE = 'KVORUM_CERT_WRONG_HOST';

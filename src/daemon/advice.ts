@@ -1,5 +1,5 @@
 import { resolve, sep } from 'node:path';
-import { causesOf } from '../base/errors.js';
+import { causesOf, isNoSpace } from '../base/errors.js';
 import type { Config, ListenUrl, TlsConfig } from '../config/index.js';
 
 /** `df` may show space although no file can be created. */
@@ -15,8 +15,8 @@ export function adviceFor(error: unknown, config: Config): string | undefined {
   if (syscall === 'listen') return adviceForAddress(error, config);
   const directory = path === undefined ? undefined : directoryWith(config, path);
   if (directory !== undefined) return adviceForDirectory(code, directory);
-  // LevelDB's errors have no code, and those of a write name no file.
-  if (code === 'ENOSPC' || error.message.includes('No space left on device')) return DISK_FULL;
+  // The errors of a write name no file.
+  if (isNoSpace(error)) return DISK_FULL;
   const flag = fileFlag(config, error);
   return flag === undefined ? undefined : `check the file that ${flag} names`;
 }

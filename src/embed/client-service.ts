@@ -67,12 +67,11 @@ export async function createClientService(
     keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
   };
   const fairShare = new FairShare({ clock, store: server.store });
-  const transport =
-    config.grpcTransport === 'native'
-      ? createHttp2Transport(options, methods, { logger, clock, memory, fairShare })
-      : (await loadGrpcJsTransport())(options, methods);
+  const grpcJs = config.grpcTransport === 'native' ? undefined : await loadGrpcJsTransport();
   const grpc = {
-    transport,
+    openGrpc: () =>
+      grpcJs?.(options, methods) ??
+      createHttp2Transport(options, methods, { logger, clock, memory, fairShare }),
     http: config.listenClientHttpUrls.length === 0 ? http.clients : undefined,
     hasPendingCalls: () => http.hasPendingCalls,
     certificatesNameUsers,

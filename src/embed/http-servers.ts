@@ -32,6 +32,8 @@ export const MAX_PLAIN_HTTP2_STREAMS = 100;
 /** Probes and the like, whose answers come within seconds. */
 const BRIEF_PATH = /^(?:\/proxy)?\/(?:health|livez|readyz|metrics|version|findings)(?:[/?]|$)/;
 
+export const isBrief = ({ url = '' }: IncomingMessage): boolean => BRIEF_PATH.test(url);
+
 /** Handles plain HTTP requests. */
 export interface HttpService {
   readonly handler: RequestListener;
@@ -79,11 +81,10 @@ export function createHttp1Server(service: HttpService): Server {
  */
 function answerHalfClosed(server: Server, responses: PipelinedResponses): void {
   Object.assign(server, { httpAllowHalfOpen: true });
-  const isBrief = ({ req }: ServerResponse): boolean => BRIEF_PATH.test(req.url ?? '');
   server.on('connection', (socket: Socket) => {
     socket.allowHalfOpen = true;
     socket.once('end', () => {
-      if (!responses.unfinishedOn(socket).every(isBrief)) socket.end();
+      if (!responses.unfinishedOn(socket).every(({ req }) => isBrief(req))) socket.end();
     });
   });
 }

@@ -6,7 +6,7 @@ import type { Logger } from '../base/logger.js';
 import { type ListenUrl, startFailed } from '../config/index.js';
 import { answerWhileStarting, isProbe } from '../http/index.js';
 import { PEER_SERVER_OPTIONS } from '../peer/index.js';
-import type { StartActivity } from '../server/index.js';
+import type { ServiceState, StartActivity } from '../server/index.js';
 import type { GuardedServer } from '../start/index.js';
 import {
   type ConnectionHandlers,
@@ -23,16 +23,19 @@ import {
   createPlainHttp2Server,
   createPortlessServer,
   type HttpService,
+  isBrief,
 } from './http-servers.js';
 import { acceptHttp1 } from './http1-forms.js';
 import { type ConfiguredFacts, peerHandlerOf } from './peer-handler.js';
+
+type Service = Pick<ServiceState, 'phase' | 'onChange'>;
 
 /** The servers that handle the connections of some listeners. */
 interface Answerers {
   /** Undefined: no HTTP/1.1 on these listeners. */
   readonly http1: HttpServer | undefined;
   /** Undefined: no gRPC on these listeners. */
-  readonly http2: GrpcTransport | undefined;
+  readonly openGrpc: (() => GrpcTransport) | undefined;
   /** HTTP/2 without gRPC; undefined: not supported on these listeners. */
   readonly plainHttp2: (() => Http2Server) | undefined;
   /** Whether some calls are not answered yet. */
@@ -43,7 +46,8 @@ interface Answerers {
 
 /** What answers on the client port. */
 export interface GrpcService extends Pick<Answerers, 'hasPendingCalls' | 'certificatesNameUsers'> {
-  readonly transport: GrpcTransport;
+  /** A member that returns to service gets a new transport. */
+  readonly openGrpc: () => GrpcTransport;
   /** Undefined if plain HTTP has listeners of its own. */
   readonly http: HttpService | undefined;
 }
@@ -96,6 +100,9 @@ export class Listeners {
   readonly #probes: ProbesWhileStarting | undefined;
   readonly #limit: ConnectionLimit | undefined;
   #answerers: Answerers | undefined;
+  #grpc: GrpcTransport | undefined;
+  #isOutOfService = false;
+  #isClosing = false;
 
   private constructor(dependencies: BindDependencies) {
     const { answersProbes = false, isRepairing, activity, clock, limit } = dependencies;
@@ -163,21 +170,32 @@ export class Listeners {
   }
 
   /** Serves gRPC, and plain HTTP on the same port if `http` is given. */
-  serveGrpc({ transport, http, ...rest }: GrpcService): void {
+  serveGrpc({ http, ...rest }: GrpcService): void {
     const http1 = http && createHttp1Server(http);
-    this.#serve({ http1, http2: transport, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
+    this.#serve({ http1, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
   }
 
-  /** Serves `/findings`, while all but probes still wait. */
-  serveFindings({ handler }: HttpService): void {
-    this.#probes?.attach(handler);
+  /**
+   * Serves `/findings`, while all but probes still wait. From now on, gRPC is served only while the member is in service.
+   * Otherwise a connection is closed before the server's first frame, so that no balancer takes it for ready.
+   */
+  follow(service: Service, { handler }: HttpService): void {
+    this.#probes?.attach(handler, service);
+    const changed = (phase: ServiceState['phase']): void => {
+      this.#isOutOfService = phase !== 'serving';
+      if (phase === 'leaving') void this.#drain();
+      else this.#renewGrpc();
+      if (this.#isOutOfService) this.#takeWaiting();
+    };
+    service.onChange(changed);
+    if (service.phase !== 'serving') changed(service.phase);
   }
 
   /** Serves only plain HTTP. */
   serveHttp(service: HttpService): void {
     const http1 = createHttp1Server(service);
     const plainHttp2 = plainHttp2ServerOf(service);
-    this.#serve({ http1, http2: undefined, plainHttp2, certificatesNameUsers: false });
+    this.#serve({ http1, openGrpc: undefined, plainHttp2, certificatesNameUsers: false });
   }
 
   /** Serves other members. */
@@ -186,7 +204,7 @@ export class Listeners {
     const http1 = createPortlessServer(PEER_SERVER_OPTIONS, handler);
     this.#serve({
       http1,
-      http2: undefined,
+      openGrpc: undefined,
       plainHttp2: undefined,
       certificatesNameUsers: false,
     });
@@ -197,32 +215,56 @@ export class Listeners {
    * answered.
    */
   async close(): Promise<void> {
-    await this.#answerers?.http2?.drain(DRAIN_TIMEOUT_MS, this.#answerers.hasPendingCalls);
+    this.#isClosing = true;
+    await this.#drain();
     this.#answerers?.http1?.closeAllConnections();
     this.#answerers?.http1?.close();
     this.#probes?.close();
     await Promise.all(this.#bound.map(({ listener }) => listener.close()));
   }
 
+  async #drain(): Promise<void> {
+    await this.#grpc?.drain(DRAIN_TIMEOUT_MS, this.#answerers?.hasPendingCalls);
+  }
+
+  #renewGrpc(): void {
+    this.#grpc?.close();
+    this.#grpc =
+      this.#isOutOfService || this.#isClosing ? undefined : this.#answerers?.openGrpc?.();
+  }
+
   #serve(answerers: Answerers): void {
     this.#answerers = answerers;
+    this.#renewGrpc();
+    this.#takeWaiting();
+  }
+
+  #takeWaiting(): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const take of waiting) take();
   }
 
   #take(socket: Socket, protocol: keyof ConnectionHandlers, canReconnect = false): void {
+    if (protocol === 'http2' && this.#isOutOfService) {
+      socket.destroy();
+      return;
+    }
+    if (this.#answerers === undefined && this.#isOutOfService) {
+      this.#probes?.take(socket, protocol);
+      return;
+    }
     if (this.#answerers === undefined) {
       this.#waiting.set(socket, () => this.#take(socket, protocol, canReconnect));
       socket.once('close', () => this.#waiting.delete(socket));
       this.#probes?.expect(socket, protocol, () => this.#waiting.delete(socket));
       return;
     }
-    const { http1, http2, plainHttp2, certificatesNameUsers } = this.#answerers;
+    const { http1, plainHttp2, certificatesNameUsers } = this.#answerers;
     if (protocol === 'http1' && http1 !== undefined) acceptHttp1(http1, socket);
-    else if (protocol === 'http2' && http2 !== undefined) {
+    else if (protocol === 'http2' && this.#grpc !== undefined) {
       const client = clientIdentity(socket, certificatesNameUsers);
-      http2.accept(socket, client, canReconnect && plainHttp2 !== undefined);
+      this.#grpc.accept(socket, client, canReconnect && plainHttp2 !== undefined);
     } else if (protocol !== 'http1' && plainHttp2 !== undefined)
       plainHttp2().emit('connection', socket);
     else socket.destroy();
@@ -267,8 +309,15 @@ class ProbesWhileStarting {
   readonly #clock: Clock;
   readonly #isRepairing: () => boolean;
   readonly #activity: StartActivity | undefined;
-  readonly #handler: RequestListener = (request, response) =>
-    answerWhileStarting(request, response, this.#isRepairing(), this.#member, this.#activity);
+  readonly #handler: RequestListener = (request, response) => {
+    if ((this.#service?.phase ?? 'serving') === 'serving') {
+      answerWhileStarting(request, response, this.#isRepairing(), this.#member, this.#activity);
+    } else if (isBrief(request)) {
+      if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
+      this.#member?.(request, response);
+    } else response.destroy();
+  };
+  #service: Service | undefined;
   #member: RequestListener | undefined;
   #http1: Server | undefined;
   #http2: Http2Server | undefined;
@@ -289,14 +338,18 @@ class ProbesWhileStarting {
     const cancel = this.#clock.setTimeout(() => {
       socket.removeListener('close', cancel);
       if (protocol === 'http1' && !beginsWithProbe(socket, this.#isRepairing())) return;
-      if (!claim()) return;
-      if (protocol === 'http1') acceptHttp1(this.#serverOfHttp1(), socket);
-      else this.#serverOfHttp2().emit('connection', socket);
+      if (claim()) this.take(socket, protocol);
     }, PATIENCE_MS);
     socket.once('close', cancel);
   }
 
-  attach(member: RequestListener): void {
+  take(socket: Socket, protocol: keyof ConnectionHandlers): void {
+    if (protocol === 'http1') acceptHttp1(this.#serverOfHttp1(), socket);
+    else this.#serverOfHttp2().emit('connection', socket);
+  }
+
+  attach(member: RequestListener, service: Service): void {
+    this.#service = service;
     this.#member = member;
   }
 

@@ -1,6 +1,8 @@
 import { systemClock } from '../base/clock.js';
+import { silentLogger } from '../base/logger.js';
 import type { Config } from '../config/index.js';
-import { Restarts } from '../start/index.js';
+import { FullDisk, Restarts } from '../start/index.js';
+import { nodeDisk } from '../storage/disk.js';
 import {
   type MemberRun,
   type RunningServer,
@@ -17,9 +19,11 @@ export async function startServer(
   config: Config,
   dependencies: Partial<StartDependencies> = {},
 ): Promise<RunningServer> {
-  const repairs = new Restarts(dependencies.clock ?? systemClock);
+  const { clock = systemClock, logger = silentLogger } = dependencies;
+  const fullDisk = new FullDisk({ disk: nodeDisk, logger: logger.child('embed/restarts') });
+  const repairs = new Restarts(clock, fullDisk);
   const witness = await openWitness(config);
-  const run: MemberRun = { repairs, witness };
+  const run: MemberRun = { repairs, fullDisk, witness };
   const starting = repairs.run(() => startMember(config, dependencies, run));
   const stopped = starting.then((member) => member.stopped).finally(() => witness?.close?.());
   // Only some callers wait for this promise, so an error must not count as unhandled.

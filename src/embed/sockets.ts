@@ -1,12 +1,15 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Config, ListenUrl } from '../config/index.js';
+import { answerWithoutRoom } from '../http/index.js';
 import type { StartActivity } from '../server/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { ConnectionBudget } from './connection-budget.js';
 import { Listeners, type ServedAddress } from './listeners.js';
 import { acceptTls, checkMetricsUrls, type TlsSide } from './tls.js';
 import { checkWebUiUrls } from './web-ui.js';
+
+const OUT = { phase: 'out', onChange() {} } as const;
 
 /** The listening sockets of a member, by purpose. */
 export interface Sockets {
@@ -70,6 +73,18 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
     await Promise.all(bound.map((listeners) => listeners.close()));
     throw error;
   }
+}
+
+/** For a member whose data is closed: answers only probes meanwhile. Other members find its port closed. */
+export async function outOfServiceUntil(
+  wait: () => Promise<void>,
+  config: Config,
+  dependencies: SocketDependencies,
+): Promise<void> {
+  const sockets = await bindAll({ ...config, listenPeerUrls: [], listenUiUrls: [] }, dependencies);
+  for (const listeners of [sockets.clients, sockets.httpClients, sockets.metrics])
+    listeners.follow(OUT, { handler: answerWithoutRoom });
+  await wait().finally(() => closeAll(sockets));
 }
 
 /** The configuration with which the same ports are opened again, also those that the system has chosen. */

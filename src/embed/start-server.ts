@@ -11,8 +11,8 @@ import { Findings } from '../findings/index.js';
 import { MemberHttp } from '../http/index.js';
 import type { MvccStore } from '../mvcc/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
-import type { KvorumServer, Repairs } from '../server/index.js';
-import { GuardedServer } from '../start/index.js';
+import type { KvorumServer } from '../server/index.js';
+import { type FullDisk, GuardedServer, type Restarts } from '../start/index.js';
 import { requiresClientCertificates } from '../transport/index.js';
 import { createClientService, type ServeDependencies } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
@@ -24,7 +24,14 @@ import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { httpOptions, serverOptions } from './server-options.js';
 import { sharedSettingsOf } from './shared-settings.js';
-import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
+import {
+  bindAll,
+  closeAll,
+  outOfServiceUntil,
+  type Sockets,
+  servedUrl,
+  withBoundPorts,
+} from './sockets.js';
 import { type Surroundings, surroundingsOf } from './surroundings.js';
 import { connectTls, tlsOptions } from './tls.js';
 import { dangerOfWebUi, type OpenWebUi, openWebUi } from './web-ui.js';
@@ -68,7 +75,8 @@ export interface RunningServer {
 
 /** What the starts of a member in one process share. */
 export interface MemberRun {
-  readonly repairs: Repairs;
+  readonly repairs: Restarts;
+  readonly fullDisk: FullDisk;
   /** Opened only once, because it tracks whether a call from an earlier start still hangs. */
   readonly witness: OpenWitness | undefined;
   /** The configuration for the sockets, and for the member, as the first start has completed them. */
@@ -106,7 +114,7 @@ export async function startMember(
   // 2. Open the sockets. A taken address ends the start before the data is touched.
   const { repairs, witness } = run;
   const activity = { text: 'it looks for the other members', waitsForMembers: false };
-  const sockets = await bindAll(run.listening ?? config, {
+  const binding = {
     ...tools,
     limits,
     peerTls,
@@ -114,7 +122,10 @@ export async function startMember(
     isBackground,
     activity,
     isRepairing: () => repairs.isUnderWay,
-  });
+  };
+  if (repairs.lacksRoom)
+    await outOfServiceUntil(() => repairs.untilRoom(), run.listening ?? config, binding);
+  const sockets = await bindAll(run.listening ?? config, binding);
   run.listening ??= withBoundPorts(config, sockets);
   let server: GuardedServer;
   let surroundings: Surroundings;
@@ -132,7 +143,7 @@ export async function startMember(
     });
     const options = serverOptions(run.settled, log);
     const first = await firstStartDependencies(config, options, { ...tools, peers: sockets.peers });
-    server = await GuardedServer.open(options, {
+    const parts = {
       logger,
       clock,
       random,
@@ -142,7 +153,8 @@ export async function startMember(
       ...first,
       backup: storage,
       witness,
-    });
+    };
+    server = await run.fullDisk.open(options, () => GuardedServer.open(options, parts));
   } catch (error) {
     closeStorage();
     await closeAll(sockets);
@@ -216,8 +228,8 @@ async function serve(
   });
   if (config.enablePprof) serveProfiles(config, http, server, tools);
   sockets.metrics.serveHttp({ handler: http.metricsHandler });
-  sockets.clients.serveFindings(http.clients);
-  sockets.httpClients.serveFindings(http.clients);
+  sockets.clients.follow(server.raft.service, http.clients);
+  sockets.httpClients.follow(server.raft.service, http.clients);
   const hasWebUi = sockets.webUi.served.length > 0;
   const webUi = hasWebUi ? await openWebUi(config, { ...tools, http }) : undefined;
   if (webUi !== undefined) sockets.webUi.serveHttp(webUi);

@@ -76,9 +76,13 @@ export const CATALOG = {
     'Check the disk, or replace the member.',
     'Check the disk.',
   ),
+  out_of_service: critical(
+    'This member is out of service, because its disk is full',
+    'Free space or enlarge the volume. The member then catches up, and returns by itself: docs/operations.md, "Disk space".',
+  ),
   disk_full: critical(
     'The disk is almost full',
-    'Free space or enlarge the volume now: puts wait, or are refused with NOSPACE.',
+    'Free space or enlarge the volume now, or the member goes out of service, or puts are refused with NOSPACE.',
   ),
   certificate_expired: critical('A certificate has expired', RENEW),
   witness_alone: critical(

@@ -8,7 +8,7 @@ import { ofClocks } from './clocks.js';
 import { FreeSpace } from './free-space.js';
 import { History } from './history.js';
 import { OwnAddress } from './own-address.js';
-import { CATCHING_UP, judgeQuorum, positionOf, reachedBy } from './quorum.js';
+import { CATCHING_UP, inServiceFor, judgeQuorum, positionOf } from './quorum.js';
 import { Releases } from './releases.js';
 import {
   type BackupState,
@@ -143,10 +143,13 @@ export class Findings {
       ...ofCertificates(this.certificateEnds(), server.scope.unixMs()),
       ...(backup && ofBackup(backup)),
       ...exposure?.(server.auth.isEnabled),
-      starting: !this.#isReady && (found.starting ?? (server.hasRecentLeader ? CATCHING_UP : '')),
+      starting:
+        !this.#isReady &&
+        !server.isOutOfService &&
+        (found.starting ?? (server.hasRecentLeader ? CATCHING_UP : '')),
     };
     for (const sampler of this.#samplers) Object.assign(all, sampler.found);
-    const reached = reachedBy(server);
+    const reached = inServiceFor(server);
     const members = server.cluster.members().map(({ id, name }) => ({
       id,
       name,

@@ -18,17 +18,24 @@ export function reachedBy(server: GuardedServer): Set<bigint> {
   return new Set([memberId, ...active.map(([id]) => id)]);
 }
 
+/** Those of {@link reachedBy} that are not out of service. */
+export function inServiceFor(server: GuardedServer): Set<bigint> {
+  return new Set([...reachedBy(server)].filter((id) => !server.raft.isOutOfService(id)));
+}
+
 /** Whether writes work and how many losses they survive, as far as this member sees. It asks nobody. */
 export function judgeQuorum(server: GuardedServer): { verdict: string; found: Found } {
   const { cluster } = server;
   const witness = server.witness?.status;
-  const reached = reachedBy(server);
+  const reached = inServiceFor(server);
   const voters = cluster.votingMembers();
   if (voters.length === 0) return judgeNewMember(server);
   const absenceOf = (member: Member): string =>
     withCause(
       placeOf(member, server.hasHadLeader),
-      server.peerStatistics.get(member.id)?.lastFailure,
+      server.raft.isOutOfService(member.id)
+        ? 'out of service: its disk is full'
+        : server.peerStatistics.get(member.id)?.lastFailure,
     );
   const present = voters.filter(({ id }) => reached.has(id)).length;
   const spare = present - (Math.floor(voters.length / 2) + 1);
@@ -38,7 +45,7 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
   const absent = anyOf(
     cluster
       .members()
-      .filter(({ id }) => !reached.has(id))
+      .filter(({ id }) => !reached.has(id) && id !== server.memberId)
       .map(absenceOf),
   );
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
@@ -166,7 +173,7 @@ function placeOf(member: Member, hasHadLeader: boolean): string {
 function outlookOf(server: GuardedServer, spare: number, lost: number): string {
   if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
   if (server.metrics.logHungMs > 0) return 'the disk hangs, so writes wait here';
-  if (server.alarms.areRaised) return 'an alarm stops writes';
+  if (server.alarms.areRaised || server.refusesPuts) return 'an alarm stops writes';
   if (lost === 0 && server.witness?.status.state === 'ready') {
     return 'with the witness, writes survive one loss';
   }

@@ -2,14 +2,19 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Backup } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { AlarmType, type KvorumServer, type WitnessStatus } from '../server/index.js';
+import {
+  AlarmType,
+  type KvorumServer,
+  OUT_OF_SERVICE,
+  type WitnessStatus,
+} from '../server/index.js';
 import { refuseOtherMethods, sendText } from './answers.js';
 import { hasHostName, type ReachedSource, reachedCheck } from './reached-check.js';
 
 /** The parts of a member that are checked. */
 export type HealthSource = Pick<
   KvorumServer,
-  'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store'
+  'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store' | 'isOutOfService'
 >;
 
 type BackupHealth = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'hasFullBackup' | 'conflict'>;
@@ -40,6 +45,7 @@ export interface CheckResults {
 /** The cheapest possible read: of a key that cannot exist. It is either serializable or linearizable. */
 export async function readAnything(server: HealthSource, isSerializable: boolean): Promise<void> {
   if (!isSerializable) {
+    if (server.isOutOfService) throw new Error(OUT_OF_SERVICE);
     await new Promise<void>((resolve, reject) => {
       server.linearizableRead((error) => {
         if (error === null) resolve();
@@ -69,7 +75,10 @@ export function readinessChecks(
     data_corruption: async () => {
       if (server.alarms.isRaised(AlarmType.corrupt)) throw new Error('alarm activated: CORRUPT');
     },
-    serializable_read: () => readAnything(server, true),
+    serializable_read: async () => {
+      if (server.isOutOfService) throw new Error(OUT_OF_SERVICE);
+      await readAnything(server, true);
+    },
     linearizable_read: async () => {
       // While a disk hangs, this member cannot apply the writes of others, so linearizable reads would not
       // finish.

@@ -11,7 +11,7 @@ export interface HealthCounts {
 }
 
 export interface HealthDependencies {
-  readonly server: HealthSource & Pick<KvorumServer, 'leaderId'>;
+  readonly server: HealthSource & Pick<KvorumServer, 'leaderId' | 'refusesPuts'>;
   readonly logger: Logger;
 }
 
@@ -46,8 +46,8 @@ export class HealthEndpoint {
   }
 
   #alarmReason(excluded: readonly string[]): string | undefined {
-    const { alarms } = this.#server;
-    if (alarms.isRaised(AlarmType.noSpace) && !excluded.includes('NOSPACE')) return 'ALARM NOSPACE';
+    const { alarms, refusesPuts } = this.#server;
+    if (refusesPuts && !excluded.includes('NOSPACE')) return 'ALARM NOSPACE';
     if (alarms.isRaised(AlarmType.corrupt) && !excluded.includes('CORRUPT')) return 'ALARM CORRUPT';
     return undefined;
   }

@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { errorText } from '../base/errors.js';
 import { type Cluster, encodeMember, type Member } from '../membership/index.js';
 import {
+  ASKER_IS_OUT,
   type Call,
   callOf,
   decodePieceRequest,
@@ -50,7 +51,7 @@ export interface PeerServices {
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
-  room(): RoomReport;
+  room(isAskerOut: boolean): RoomReport;
   standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
@@ -100,7 +101,9 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/members/hashkv': hashAnswerer(services, clusterId),
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
-    '/kvorum/room': kvorumAnswerer(() => JSON.stringify(services.room())),
+    '/kvorum/room': kvorumAnswerer(({ url = '' }) =>
+      JSON.stringify(services.room(url.endsWith(ASKER_IS_OUT))),
+    ),
     [STANDING_PATH]: standingAnswerer(services),
     '/kvorum/replace-member': replaceAnswerer(services),
     '/kvorum/resize': postAnswerer((body) =>
@@ -235,10 +238,10 @@ function replacementStatus(error: unknown): number {
 }
 
 /** Answers what only members of kvorum ask. */
-function kvorumAnswerer(answer: () => string): Answer {
+function kvorumAnswerer(answer: (request: IncomingMessage) => string): Answer {
   return (request, response) => {
     request.resume();
-    if (!refuseOtherMethods(request, response)) sendText(response, 200, answer());
+    if (!refuseOtherMethods(request, response)) sendText(response, 200, answer(request));
   };
 }
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { CATALOG, listOf } from '../findings/index.js';
-import type { StartActivity } from '../server/index.js';
+import { OUT_OF_SERVICE, type StartActivity } from '../server/index.js';
 import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
 import { FINDING_METRIC } from './metrics/finding-families.js';
 
@@ -59,7 +59,7 @@ export function answerWhileStarting(
     else sendFindings(response, { verdict: 'this member has not opened its data yet', findings });
   } else if (isRepairing && path === '/metrics') {
     const labels = `{name="store_damaged",severity="${CATALOG.store_damaged.severity}"}`;
-    sendText(response, 200, raised(FINDING_METRIC, labels) + raised(DAMAGED_METRIC));
+    sendText(response, 200, raised(FINDING_METRIC, [labels]) + raised(DAMAGED_METRIC));
   } else {
     sendText(
       response,
@@ -69,6 +69,26 @@ export function answerWhileStarting(
   }
 }
 
-function raised({ name, help }: { name: string; help: string }, labels = ''): string {
-  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name}${labels} 1\n`;
+/** Answers probes while the disk is too full to open the data. */
+export function answerWithoutRoom(request: IncomingMessage, response: ServerResponse): void {
+  const [path = '/', ...rest] = (request.url ?? '/').split('?');
+  const isSerializable = new URLSearchParams(rest.join('?')).get('serializable') === 'true';
+  const findings = listOf({ out_of_service: '', disk_full: '' });
+  request.resume();
+  if (refuseOtherMethods(request, response)) return;
+  if (/^\/livez(?:\/|$)/.test(path)) sendText(response, 200, 'ok\n');
+  else if (path === '/health') {
+    const body = { health: `${isSerializable}`, reason: OUT_OF_SERVICE };
+    sendText(response, isSerializable ? 200 : 503, `${JSON.stringify(body)}\n`);
+  } else if (path === '/findings') {
+    sendFindings(response, { verdict: 'this member cannot open its data', findings });
+  } else if (path === '/metrics') {
+    const labels = findings.map(({ name, severity }) => `{name="${name}",severity="${severity}"}`);
+    sendText(response, 200, raised(FINDING_METRIC, labels));
+  } else sendText(response, 503, `[-]started failed: ${OUT_OF_SERVICE}\n`);
+}
+
+function raised({ name, help }: { name: string; help: string }, labelSets = ['']): string {
+  const samples = labelSets.map((labels) => `${name}${labels} 1\n`);
+  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${samples.join('')}`;
 }

@@ -14,7 +14,7 @@ import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
 import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
-import { decodeRoomReport, type RoomReport } from './room-report.js';
+import { ASKER_IS_OUT, decodeRoomReport, type RoomReport } from './room-report.js';
 import { questionHeaders, type Standing, type StandingQuestion } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
@@ -143,9 +143,10 @@ export class ClusterQueries {
     );
   }
 
-  /** Like {@link fact}. A leader that is asked this looks at the disks of all members. */
-  async room(urls: readonly string[]): Promise<RoomReport | undefined> {
-    const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, '/kvorum/room')));
+  /** Like {@link fact}. A leader then looks at all disks, and so does any member if the asker is out of service. */
+  async room(urls: readonly string[], isAskerOut = false): Promise<RoomReport | undefined> {
+    const path = `/kvorum/room${isAskerOut ? ASKER_IS_OUT : ''}`;
+    const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, path)));
     return text === undefined ? undefined : decodeRoomReport(text);
   }
 

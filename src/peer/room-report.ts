@@ -2,7 +2,7 @@
 import { PeerRequestError } from './errors.js';
 import { objectFields, parseJson } from './json.js';
 
-/** `ample`: it has room. `tight`: its puts may have to wait. `full`: it takes none. */
+/** `ample`: it has room. `tight`: its puts may have to wait. `full`: it has only its reserve. */
 const STATES = ['ample', 'tight', 'full'] as const;
 export type RoomState = (typeof STATES)[number];
 
@@ -11,7 +11,12 @@ export interface RoomReport {
   readonly appliedIndex: number;
   /** The largest snapshot that it has room for. */
   readonly snapshotBytes: number;
+  /** kvorum 0.4 does not say, and never is. */
+  readonly isOutOfService: boolean;
 }
+
+/** The query of an asker that is out of service. */
+export const ASKER_IS_OUT = '?out-of-service';
 
 /** @throws PeerRequestError */
 export function decodeRoomReport(text: string): RoomReport {
@@ -19,7 +24,8 @@ export function decodeRoomReport(text: string): RoomReport {
   const state = STATES.find((each) => each === fields.get('state'));
   const appliedIndex = fields.get('appliedIndex');
   const snapshotBytes = fields.get('snapshotBytes');
+  const isOutOfService = fields.get('isOutOfService') === true;
   if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
-    return { state, appliedIndex, snapshotBytes };
+    return { state, appliedIndex, snapshotBytes, isOutOfService };
   throw new PeerRequestError('not a report about disks');
 }

@@ -240,6 +240,11 @@ export class RawNode {
     return this.#core.witness?.isAlone === true;
   }
 
+  /** While the other voter is unfit, a leader that is alone does not list it again. */
+  reportPartner(isUnfit: boolean): void {
+    if (this.#core.witness !== undefined) this.#core.witness.isPartnerUnfit = isUnfit;
+  }
+
   /** Whether the other voter could go on without this one, as far as this one knows. */
   get hasStandIn(): boolean {
     const { witness } = this.#core;

@@ -21,6 +21,7 @@ export type {
 } from './options.js';
 export { CONFIG_OPTIONS } from './options.js';
 export { KvorumServer } from './server.js';
+export { OUT_OF_SERVICE, type ServiceState } from './service-state.js';
 export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { AlarmType } from './state/alarms.js';

@@ -38,6 +38,8 @@ export interface PeerLinkDependencies {
   readonly formats: PeerFormats;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
+  /** See {@link OutgoingSnapshots}. */
+  readonly roomOf?: (id: NodeId) => number;
 }
 
 /** Decides whose messages reach Raft (`start/timeline-guard.ts`). */
@@ -108,6 +110,7 @@ export class PeerLink {
       backend: dependencies.backend,
       holds: dependencies.holds,
       formats: dependencies.formats,
+      roomOf: dependencies.roomOf,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
         this.sentSnapshots.ended(id, succeeded);

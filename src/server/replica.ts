@@ -24,17 +24,19 @@ import type { DiskLog } from './replication/disk-log.js';
 import { HeartbeatMonitor } from './replication/heartbeat-monitor.js';
 import { LeaderLoss } from './replication/leader-loss.js';
 import { LinearizableReads } from './replication/linearizable-reads.js';
-import { LogMonitor } from './replication/log-monitor.js';
+import { LogMonitor, successorsOf } from './replication/log-monitor.js';
 import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { StoreMonitor } from './replication/store-monitor.js';
+import { ELECTION_TIMEOUTS_PER_TRANSFER, StoreMonitor } from './replication/store-monitor.js';
+import { ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
-import { PeerRooms } from './space/peer-rooms.js';
-import { SpaceMonitor } from './space/space-monitor.js';
+import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
+import { SpaceMonitor, type SpaceOwner } from './space/space-monitor.js';
 import { WaitingWrites } from './space/waiting-writes.js';
+import { AlarmType } from './state/alarms.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a
@@ -66,6 +68,8 @@ export interface ReplicaOwner {
   becameLeader(): void;
   /** An applied request has filled the backend, or disks are full. Resolves when the alarm was applied or refused. */
   spaceExceeded(): Promise<void>;
+  /** Whether a witness lets either of two voters go on alone. */
+  hasWitness(): boolean;
   /** The member must stop. */
   failed(error: Error): void;
 }
@@ -75,7 +79,7 @@ export interface ReplicaOwner {
  * collects the requests of one turn; {@link RaftDriver} writes them to the log and sends them to the other
  * members until they are committed; {@link ApplyLoop} changes the state and returns the result to the client.
  */
-export class Replica implements DriverOwner, ApplyObserver {
+export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly ids: RequestIds;
   readonly driver: RaftDriver;
   readonly peers: PeerLink;
@@ -84,6 +88,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly reads: LinearizableReads;
   readonly logMonitor: LogMonitor;
   readonly space: SpaceMonitor;
+  readonly service: ServiceState;
   readonly #peerRooms: PeerRooms;
   readonly #options: ServerOptions;
   readonly #dependencies: ReplicaDependencies;
@@ -99,6 +104,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   /** The last term in which this member became leader and took over. */
   #ledTerm = 0;
   #loggedLeader = NO_NODE;
+  #handedOverMs = -Infinity;
 
   constructor(
     options: ServerOptions,
@@ -122,13 +128,8 @@ export class Replica implements DriverOwner, ApplyObserver {
     const applied = appliedPosition(backend);
     const node = createRaftNode(options, log, applied, dependencies);
     const ids = new RequestIds(memberId, clock.unixMs());
-    const room = new DiskRoom(
-      {
-        storeDirectory: layoutOf(options.dataDir).memberDirectory,
-        walDirectory: data.walDirectory,
-      },
-      { ...state, disk: data.disk, wal },
-    );
+    const storeDirectory = layoutOf(options.dataDir).memberDirectory;
+    const room = new DiskRoom({ ...data, ...state, wal, storeDirectory });
     const driver = new RaftDriver(options, { node, storage, wal, backend, room, clock, logger });
     const writes = new WaitingWrites(MAX_WAITING_BYTES, { ...state, clock, room, driver });
     this.ids = ids;
@@ -153,15 +154,24 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.proposals = this.#createProposals(writes);
     const { peers, logHolds: holds } = this;
     const parts = { ...dependencies, ...data, ...state, ...log, logger: this.#logger, driver };
-    this.#peerRooms = new PeerRooms(memberId, { ...parts, peers, holds });
-    this.space = new SpaceMonitor(
-      { memberId, electionTimeoutMs, maxWals: options.maxWals },
-      { ...parts, room, writes, owner, others: this.#peerRooms, snapshots: this.#snapshots },
-    );
     this.reads = new LinearizableReads(
       { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
       { scope, ids, driver, backend, store, metrics },
     );
+    const service = new ServiceState({ logger: this.#logger, reads: this.reads });
+    const others = new PeerRooms({ ...parts, peers, holds, service });
+    const snapshots = this.#snapshots;
+    this.service = service;
+    this.#peerRooms = others;
+    this.space = new SpaceMonitor(options.maxWals, {
+      ...parts,
+      room,
+      writes,
+      others,
+      snapshots,
+      service,
+      owner: this,
+    });
     this.logMonitor = new LogMonitor(
       { memberId, tickMs, electionTicks },
       { clock: scope, logger: this.#logger, wal, lessor, cluster, metrics, driver },
@@ -207,6 +217,8 @@ export class Replica implements DriverOwner, ApplyObserver {
         holds,
         leaderLoss: this.#leaderLoss,
         formats,
+        roomOf: (id) =>
+          this.#peerRooms.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
       },
     );
   }
@@ -270,6 +282,19 @@ export class Replica implements DriverOwner, ApplyObserver {
     return this.#peerRooms.neededIndex((state) => state !== 'ample');
   }
 
+  /** Whether this member or another one is out of service, as far as this one knows. */
+  isOutOfService(id: bigint): boolean {
+    if (id === this.#data.log.memberId) return this.service.isOut;
+    return this.#peerRooms.all.some((other) => other.id === id && other.isOutOfService);
+  }
+
+  /** Whether another voter's disk is full, and this member's is not. */
+  get isPartnerFull(): boolean {
+    const isFullVoter = ({ state, isLearner }: OtherRoom): boolean =>
+      state === 'full' && !isLearner;
+    return !this.space.isFull && this.#peerRooms.all.some(isFullVoter);
+  }
+
   get diskLog(): DiskLog {
     return this.#snapshots.diskLog;
   }
@@ -286,7 +311,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#snapshots.start();
     this.#useWitness();
     this.driver.start();
-    this.space.start();
+    this.space.start(state.alarms.has({ memberId: log.memberId, type: AlarmType.noSpace }));
     this.logMonitor.start();
     this.#storeMonitor.start();
     this.#heartbeatMonitor.start();
@@ -366,6 +391,39 @@ export class Replica implements DriverOwner, ApplyObserver {
       this.reads.applied();
       this.#owner.applied();
     });
+  }
+
+  // For the monitor of disk space.
+
+  quorum(): ReturnType<SpaceOwner['quorum']> {
+    const { log, state } = this.#data;
+    const { isLeader, leadsAlone } = this.driver;
+    const otherRole = state.cluster.isLearner(log.memberId) ? 'learner' : 'follower';
+    const others = leadsAlone ? [] : this.#peerRooms.all;
+    return {
+      role: isLeader ? 'leader' : otherRole,
+      others: others.filter(({ isLearner, isOutOfService }) => !isLearner && !isOutOfService),
+      quorumSize: leadsAlone || this.#owner.hasWitness() ? 1 : state.cluster.quorumSize(),
+    };
+  }
+
+  hasAlarm(): boolean {
+    return this.#data.state.alarms.isRaised(AlarmType.noSpace);
+  }
+
+  handOver(ids: readonly bigint[]): void {
+    const { log, state } = this.#data;
+    const nowMs = this.#dependencies.clock.nowMs();
+    const successor = successorsOf(log.memberId, state.cluster, this.driver).find((id) =>
+      ids.includes(id),
+    );
+    const pauseMs = ELECTION_TIMEOUTS_PER_TRANSFER * this.#electionTimeoutMs;
+    if (successor === undefined || nowMs < this.#handedOverMs + pauseMs) return;
+    this.#handedOverMs = nowMs;
+    this.#logger.warn('transferring the leadership, because the disk is short of room', {
+      'transferee-member-id': formatId(successor),
+    });
+    this.driver.transferLeader(successor);
   }
 
   // Events of the apply loop.

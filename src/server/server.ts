@@ -217,10 +217,18 @@ export class KvorumServer {
 
     const localId = memberId;
     const forwarder = new PromotionForwarder(core);
-    const leadership = new Leadership({ localId, tickMs, electionTimeoutMs, timeoutMs }, core);
+    // For a quorum or a new leader, a member that is out of service counts as stopped.
+    const inService = {
+      activeSinceMs: (id: bigint) =>
+        this.raft.isOutOfService(id) ? undefined : peers.activeSinceMs(id),
+    };
+    const leadership = new Leadership(
+      { localId, tickMs, electionTimeoutMs, timeoutMs },
+      { ...core, peers: inService },
+    );
     const membership = new MembershipChanges(
       { localId, strictReconfigCheck, timeoutMs },
-      { ...core, forwarder, leadership },
+      { ...core, forwarder, leadership, peers: inService },
     );
     this.promotionForwarder = forwarder;
     this.leadership = leadership;
@@ -228,7 +236,7 @@ export class KvorumServer {
     this.promotionAccess = new PromotionAccess({ ...core, callers: this.callers });
     this.#preferredLeader = new PreferredLeader(
       { localId, priority: options.leaderPriority, electionTimeoutMs },
-      { ...core, leadership },
+      { ...core, leadership, space: this.raft.space },
     );
     const { name, advertiseClientUrls: clientUrls, initialMembers, firstMembers } = options;
     const isJustRestored = (): boolean =>
@@ -246,9 +254,14 @@ export class KvorumServer {
     const staysLearner = options.learnerReads && options.initialClusterState === 'existing';
     this.replacements = new Replacements(
       { localId, isEnabled: options.autoReplace ?? false, staysLearner, initialMembers },
-      { ...core, membership, size },
+      { ...core, membership, size, inService },
     );
-    this.witness = place && new Witness({ localId, tickMs }, { ...core, place });
+    this.witness =
+      place &&
+      new Witness(
+        { localId, tickMs },
+        { ...core, place, isPartnerFull: () => this.raft.isPartnerFull },
+      );
     this.#witnessSwitch = new WitnessSwitch(localId, {
       ...core,
       membership,
@@ -299,6 +312,7 @@ export class KvorumServer {
         if (this.#hasArrived) this.#witnessSwitch.start();
       },
       spaceExceeded: () => this.spaceAlarm.raise(),
+      hasWitness: () => ['ready', 'behind'].includes(this.witness?.status.state ?? ''),
       failed: (error) => this.fail(error),
     };
   }
@@ -366,6 +380,15 @@ export class KvorumServer {
 
   get peerStatistics(): ReadonlyMap<bigint, PeerStatistics> {
     return this.raft.peers.statistics;
+  }
+
+  get isOutOfService(): boolean {
+    return this.raft.service.isOut;
+  }
+
+  /** Whether NOSPACE is raised, or would be if a disk had room for its entry. */
+  get refusesPuts(): boolean {
+    return this.raft.hasAlarm() || this.raft.space.explanation !== undefined;
   }
 
   /** Whether this member is a learner, which has no vote. */

@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.js';
 import { backOffMs, Scope } from '../base/scope.js';
 import type { Repairs } from '../server/options.js';
 import { damageBehind } from '../storage/backend/index.js';
+import type { FullDisk } from './full-disk.js';
 
 /** A disk that keeps damaging what it gets must not keep the other members busy. */
 const PAUSES = { firstMs: 250, longestMs: 60_000 };
@@ -17,21 +18,35 @@ export interface Stoppable {
 /**
  * Restarts a member within its process. A member that finds damage in its store closes everything,
  * so that clients and the leadership move to other members. Its next start repairs the store.
+ * So does one whose disk is full; its next start comes when there is room.
  */
 export class Restarts implements Repairs {
   isUnderWay = false;
   completed = 0;
   hasOpened = false;
   readonly #scope: Scope;
+  readonly #fullDisk: FullDisk | undefined;
+  #lacksRoom = false;
   #recentDamages = 0;
   #damagedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, fullDisk?: FullDisk) {
+    this.#fullDisk = fullDisk;
     this.#scope = new Scope(clock);
   }
 
   get signal(): AbortSignal {
     return this.#scope.signal;
+  }
+
+  /** Whether the last run or start has failed on a full disk. Then the next start begins with {@link untilRoom}. */
+  get lacksRoom(): boolean {
+    return this.#lacksRoom;
+  }
+
+  /** Rejects at a stop. */
+  async untilRoom(): Promise<void> {
+    await this.#fullDisk?.wait(this.#scope);
   }
 
   /**
@@ -53,7 +68,8 @@ export class Restarts implements Repairs {
             member = await starting;
           } catch (failure) {
             // A stop ends the start with some error. The note on the disk keeps the damage known.
-            if (this.signal.aborted && damageBehind(error) !== undefined) return;
+            const isKnown = this.#lacksRoom || damageBehind(error) !== undefined;
+            if (this.signal.aborted && isKnown) return;
             throw failure;
           }
         }
@@ -81,7 +97,12 @@ export class Restarts implements Repairs {
 
   /** Rethrows the failure unless a new start can repair it. */
   async #pauseAfter(failure: unknown): Promise<void> {
-    if (damageBehind(failure) === undefined) throw failure;
+    if (damageBehind(failure) === undefined) {
+      if (this.signal.aborted || (await this.#fullDisk?.isCauseOf(failure)) !== true) throw failure;
+      this.#lacksRoom = true;
+      return;
+    }
+    this.#lacksRoom = false;
     this.isUnderWay = true;
     const nowMs = this.#scope.nowMs();
     this.#recentDamages = nowMs - this.#damagedMs > CALM_MS ? 0 : this.#recentDamages + 1;

@@ -4,7 +4,9 @@ const MIB = 2 ** 20;
 
 /** What must stay free after each kind of work, the most urgent first. Votes, logins and compactions always go on. */
 export const LEAVES_FREE_BYTES = {
-  /** The alarm, a truncation that frees WAL files, or a cut at a start. */
+  /** The alarm: one entry, and the zeros that the WAL writes after it. */
+  alarm: MIB / 2,
+  /** A truncation that frees WAL files, or a cut at a start. */
   rescue: 4 * MIB,
   /** A rewrite whose size is known exactly, or a file of the backup. LevelDB can still write its memtables. */
   table: 8 * MIB,
@@ -30,15 +32,24 @@ export interface DiskSpace {
   readonly sizeBytes: number;
 }
 
+/** From this size on, a store has the largest regions and merges. */
+const LARGE_STORE_BYTES = 32 * MIB;
+const LEAST_SHARE = 0.25;
+
 export const UNLIMITED: DiskSpace = { freeBytes: Infinity, sizeBytes: Infinity };
 
 /**
  * How much this work may write; negative if the disk lacks that much for it. On a tiny disk all amounts shrink, so
- * that puts can fill half of it.
+ * that puts can fill half of it. What is kept for regions and merges also shrinks with a small store.
  */
-export function roomFor(work: Work, { freeBytes, sizeBytes }: DiskSpace): number {
+export function roomFor(work: Work, space: DiskSpace, storeBytes = Infinity): number {
+  const { freeBytes, sizeBytes } = space;
+  const leftBytes = LEAVES_FREE_BYTES[work];
+  const mergeBytes =
+    work === 'besideReader' ? 0 : Math.max(0, leftBytes - LEAVES_FREE_BYTES.rewrite);
+  const share = Math.min(1, Math.max(LEAST_SHARE, storeBytes / LARGE_STORE_BYTES));
   const scale = Math.min(1, sizeBytes / (2 * LEAVES_FREE_BYTES.put));
-  return freeBytes - scale * LEAVES_FREE_BYTES[work];
+  return freeBytes - Math.min(scale * leftBytes, leftBytes - (1 - share) * mergeBytes);
 }
 
 /** Dead revisions and old WAL may each take half of the optional room that there would be without them. */

@@ -96,11 +96,12 @@ export async function boundsFromCode(): Promise<Parts> {
 const leaves = (work: Work): string => size(LEAVES_FREE_BYTES[work]);
 
 const WORK: Record<Work, string> = {
-  rescue: 'the alarm, a truncation that frees WAL files, a cut at a start',
+  alarm: 'the alarm',
+  rescue: 'a truncation that frees WAL files, a cut at a start',
   table: 'a rewrite whose size was counted exactly, a file in a backup directory',
   deletion: 'a deletion, a received snapshot',
   rewrite: 'any other rewrite, a reopening',
-  catchUp: 'the puts that a full follower takes to reach a later compaction',
+  catchUp: 'the puts that a full follower takes to keep up with the others',
   put: 'a put or a new lease, when it begins',
   optional: 'what is optional: dead revisions, old WAL, a checkpoint, the copy of a torn WAL file',
   besideReader: 'rewriting tables that a reader keeps, at the end of all that work',
@@ -175,7 +176,7 @@ const logBounds = (small: Small): Bound[] => [
   [
     'WAL files',
     `${flag('max-wals')} of ${wal.SEGMENT_SIZE_BYTES / 1e6} MB (\`--max-wals\`; 0 keeps all), or those that are still needed; no more than is free beyond ${leaves('optional')}`,
-    '`LogTruncator` deletes the others after each truncation; `SpaceMonitor`',
+    '`LogTruncator` deletes the others after each truncation; `space/freeing.ts`',
     'headroom',
   ],
   [

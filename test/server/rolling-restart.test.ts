@@ -16,6 +16,12 @@ function problemOf(states: string, size = states.length): Promise<string | undef
       if (stateAt(url) === '-') throw new Error('connection refused');
       return { clusterId: 1n, members };
     },
+    room: async ([url]) => ({
+      state: 'full',
+      appliedIndex: 1,
+      snapshotBytes: 0,
+      isOutOfService: stateAt(url) === 'F',
+    }),
     fact: fact as ClusterQueries['fact'],
   });
 }
@@ -23,4 +29,11 @@ function problemOf(states: string, size = states.length): Promise<string | undef
 test('a restart is refused only while the quorum needs the member that would go first', async () => {
   for (const { states, size, problem } of RESTART_CASES)
     assert.equal(await problemOf(states, size), problem, states);
+});
+
+test('a member that is out of service counts like one that is down', async () => {
+  for (const { states, size, problem } of RESTART_CASES) {
+    const expected = problem?.replaceAll('does not answer', 'is out of service');
+    assert.equal(await problemOf(states.replaceAll('-', 'F'), size), expected, states);
+  }
 });

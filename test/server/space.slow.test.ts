@@ -63,7 +63,7 @@ async function start(options: SimClusterOptions = {}) {
       await cluster.until(
         () =>
           !hasAlarm() &&
-          machines.every((each) => each.server?.raft.space.explanation === undefined),
+          machines.every(({ server }) => server?.refusesPuts === false && !server.isOutOfService),
       );
       for (const machine of machines) await cluster.put('after', machine);
     },
@@ -124,7 +124,7 @@ for (const role of ['leader', 'first'] as const) {
     await write([second], 300);
     await cluster.run(30_000);
     await write([second], 1);
-    await assert.rejects(write([full], 1), NO_SPACE);
+    await assert.rejects(write([full], 1), /server stopped/);
     assert.equal(hasAlarm(), false);
     full.disk.sizeBytes = Infinity;
     await recover();
@@ -166,8 +166,10 @@ test('during the alarm, puts at a follower with room stay out of the log', async
 test('a full follower keeps the room for a rewrite while a reader keeps its tables', async () => {
   const { cluster, leader, first, second, write } = await start();
   const view = await cluster.settle(first.server?.backend.view() ?? assert.fail());
-  first.disk.freeBytes = 20 << 20;
+  first.disk.freeBytes = 17 << 20;
   await cluster.run(2200);
+  await write([leader], 1);
+  await cluster.until(() => first.server?.raft.service.phase === 'out');
   await write([leader], 5);
   const revision = first.server?.store.revision;
   second.kill();
@@ -187,7 +189,7 @@ test('a snapshot that does not fit is refused, and taken when it does', async ()
   first.start();
   await cluster.until(() => {
     assert.ok(first.disk.reportedFreeBytes > 0);
-    return first.server?.raft.space.explanation !== undefined;
+    return first.server?.isOutOfService === true;
   });
   await deleteAll(leader);
   await cluster.settle(leader.server?.backend.defragment() ?? assert.fail());

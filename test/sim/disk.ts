@@ -88,6 +88,11 @@ export class SimDisk extends FileTree {
     this.#strike = { ...strike };
   }
 
+  get isHealthy(): boolean {
+    const fails = this.nextError !== undefined || this.isOutOfHandles || this.isUnreadable;
+    return !fails && this.#hangs === undefined && this.slownessMs <= 1;
+  }
+
   /** Whatever made it slow, or fail, is over. */
   heal(): void {
     this.unhang();

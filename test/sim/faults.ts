@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { FULL_AFTER_MS } from '../../src/server/space/space-monitor.js';
+import { FULL_AFTER_MS } from '../../src/server/space/space-state.js';
 import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
 import type { Dice } from '../support/dice.js';
 import { SimClient } from './client.js';

@@ -12,7 +12,7 @@ import { HealthChecks, readinessChecks } from '../../src/http/health-checks.js';
 import { BlankPeerHandler } from '../../src/http/index.js';
 import type { ServerDependencies, ServerOptions } from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
-import { GuardedServer } from '../../src/start/index.js';
+import { FullDisk, GuardedServer } from '../../src/start/index.js';
 import { InitialRestore } from '../../src/start/initial-restore.js';
 import { InitialSnapshot } from '../../src/start/initial-snapshot.js';
 import { Restarts, type Stoppable } from '../../src/start/restarts.js';
@@ -219,7 +219,8 @@ export class SimMachine {
     mountFiles(this);
     this.lacksStore = this.isRepairing;
     const life = new Life(this.clock, this.#world.scheduler);
-    const restarts = new Restarts(life);
+    const fullDisk = new FullDisk(this.#toolsOf(life));
+    const restarts = new Restarts(life, fullDisk);
     this.#process = { life, restarts };
     const process = this.#process;
     const { options } = this;
@@ -229,7 +230,7 @@ export class SimMachine {
       this.failure = error;
     };
     restarts
-      .run(() => (life.isAlive ? this.#startOnce(options, restarts) : Promise.reject()))
+      .run(() => (life.isAlive ? this.#startOnce(options, restarts, fullDisk) : Promise.reject()))
       .then((running) => {
         process.running = running;
         return running.stopped;
@@ -238,7 +239,12 @@ export class SimMachine {
   }
 
   /** As `startMember` in src/embed/start-server.ts, without the sockets. */
-  async #startOnce(options: ServerOptions, repairs: Restarts): Promise<Stoppable> {
+  async #startOnce(
+    options: ServerOptions,
+    repairs: Restarts,
+    fullDisk: FullDisk,
+  ): Promise<Stoppable> {
+    if (repairs.lacksRoom) await repairs.untilRoom();
     this.#lives++;
     const life = new Life(this.clock, this.#world.scheduler);
     this.#life = life;
@@ -248,7 +254,7 @@ export class SimMachine {
     const network = new ProcessNetwork(new URL(this.peerUrl).hostname, this.#world.network, life);
     const dependencies = { ...this.#dependencies(options, life, network), repairs };
     try {
-      const server = await GuardedServer.open(options, dependencies);
+      const server = await fullDisk.open(options, () => GuardedServer.open(options, dependencies));
       this.#server = server;
       this.asksForHelp = false;
       this.lacksStore = false;

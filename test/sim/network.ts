@@ -24,6 +24,7 @@ import type { Scheduler } from './scheduler.js';
 
 /** How often a member looks whom it reaches. */
 const LOOK_INTERVAL_MS = 100;
+const NONE = (): boolean => false;
 const NO_COUNTERS = {
   sentBytes: 0,
   receivedBytes: 0,
@@ -58,7 +59,7 @@ export class SimNetwork {
   /** Connections that break with a piece of a snapshot, in percent. */
   breakPercent = 0;
   /** Chooses messages of Raft's that always get lost. */
-  loses: (message: Message) => boolean = () => false;
+  loses: (message: Message) => boolean = NONE;
 
   constructor(dice: Dice, scheduler: Scheduler) {
     this.#dice = dice;
@@ -74,8 +75,16 @@ export class SimNetwork {
     this.#cut.clear();
     this.lossPercent = 0;
     this.breakPercent = 0;
-    this.loses = () => false;
+    this.loses = NONE;
     this.latencyMs = 2;
+  }
+
+  /** Whether everything arrives. */
+  get isWhole(): boolean {
+    const isQuick = this.latencyMs <= 2;
+    return (
+      isQuick && this.#cut.size + this.lossPercent + this.breakPercent === 0 && this.loses === NONE
+    );
   }
 
   isCut(from: string, to: string): boolean {

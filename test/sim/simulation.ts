@@ -23,6 +23,7 @@ import { Standbys } from './recovery/standbys.js';
 import type { Feature, Scenario } from './scenario.js';
 import { Scheduler } from './scheduler.js';
 import { serverOptions } from './server-options.js';
+import { ServiceCheck } from './service.js';
 import { Situations } from './situations.js';
 import { SimWitness } from './witness.js';
 
@@ -83,6 +84,7 @@ export class Simulation {
   areFaultsOver = true;
   readonly #operator: Operator;
   readonly #invariants = new Invariants();
+  #service: ServiceCheck | undefined;
   readonly #createMachine: (
     name: string,
     members: readonly string[],
@@ -253,6 +255,8 @@ export class Simulation {
   /** Throws what anybody has found wrong. */
   check(): void {
     this.#invariants.check(this.machines);
+    this.#service ??= new ServiceCheck(this.scheduler, this.network);
+    this.#service.check(this.machines);
     if (this.has('root password') && !this.rescuer?.mayHaveLostUsers) checkClosed(this.machines);
     this.#checkPace();
     this.clients.check();
@@ -371,7 +375,8 @@ export class Simulation {
         }
         if (this.rescuer?.isDone === false || this.#isChanging) return false;
         const areServing = this.machines.every(
-          (each) => each.service && !each.isInCare && !each.hasDamagedStore,
+          (each) =>
+            each.service && !each.server?.isOutOfService && !each.isInCare && !each.hasDamagedStore,
         );
         const isReady = ({ witness }: GuardedServer): boolean =>
           witness === undefined ||

@@ -1,4 +1,5 @@
 import type { LogFields, Logger } from '../../src/base/logger.js';
+import { OUT_OF_SERVICE } from '../../src/server/index.js';
 import type { SimMachine } from './member.js';
 import { Coverage } from './recovery/coverage.js';
 
@@ -44,6 +45,7 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['backend write failed', 'a write of the database fails'],
   ['WAL write failed', 'a write of the log fails'],
   ['slow fdatasync', 'a sync takes long'],
+  [`${OUT_OF_SERVICE}: free space or enlarge the volume`, 'a member goes out of service'],
   ['going on alone', 'a member goes on alone'],
   ['no election: waiting for the witness', 'a candidate waits for the witness'],
   ['transfer is in progress already', 'a handover is asked for twice'],

@@ -10,6 +10,7 @@ import { SimNetwork } from '../sim/network.js';
 import { SimBucket } from '../sim/recovery/bucket.js';
 import { Scheduler } from '../sim/scheduler.js';
 import { serverOptions } from '../sim/server-options.js';
+import { ServiceCheck } from '../sim/service.js';
 import { SimWitness } from '../sim/witness.js';
 import { Dice } from '../support/dice.js';
 import { turns } from '../support/wait.js';
@@ -44,6 +45,7 @@ export class SimCluster {
   /** The operator has made two clusters of it, so its members differ. */
   isSplit = false;
   #invariants = new Invariants();
+  readonly #service: ServiceCheck;
 
   constructor({
     names = ['a', 'b', 'c'],
@@ -57,6 +59,7 @@ export class SimCluster {
     const dice = new Dice(seed);
     this.dice = dice;
     this.network = new SimNetwork(dice, scheduler);
+    this.#service = new ServiceCheck(scheduler, this.network);
     const loggerOf = (machine: SimMachine): Logger => this.#loggerOf(machine);
     this.bucket = backup && new SimBucket(dice, scheduler);
     this.witness = hasWitness ? new SimWitness(dice, scheduler, () => false) : undefined;
@@ -129,6 +132,7 @@ export class SimCluster {
     await turns();
     const isReached = await this.scheduler.runUntil(() => {
       if (!this.isSplit) this.#invariants.check(this.machines);
+      this.#service.check(this.machines);
       return isDone();
     }, LONGEST_MS);
     const failures = this.machines.map(({ failure }) => failure ?? '');

@@ -120,6 +120,7 @@ function claim(core: RaftCore, witness: WitnessState, record: WitnessRecord): No
 }
 
 function mayListPartner(core: RaftCore, witness: WitnessState): boolean {
+  if (witness.isAlone && witness.isPartnerUnfit) return false;
   return core.state === RaftState.leader && witness.keepsUp && core.committedInTerm;
 }
 

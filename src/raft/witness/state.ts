@@ -36,6 +36,8 @@ export class WitnessState {
   lastCommitted = 0;
   /** Leader only: the partner answers, and is less than a tick behind. */
   keepsUp = false;
+  /** The partner will soon refuse entries, so a leader that is alone stays so. */
+  isPartnerUnfit = false;
 
   constructor(epoch: number, partner: NodeId) {
     this.epoch = epoch;

@@ -36,6 +36,8 @@ export interface PreferredLeaderDependencies {
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly leadership: Pick<Leadership, 'takeOver'>;
   readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
+  /** A member without room would hand the leadership back at once. */
+  readonly space?: { readonly isFull: boolean };
 }
 
 /**
@@ -124,12 +126,12 @@ export class PreferredLeader {
   }
 
   #mayTakeOver(): boolean {
-    const { scope, cluster, driver, metrics } = this.#dependencies;
+    const { scope, cluster, driver, metrics, space } = this.#dependencies;
     const { localId } = this.#options;
     const isLeader = driver.leader === localId;
     if (isLeader || driver.leader === 0n || scope.nowMs() < this.#pausedUntilMs) return false;
     const isVoter = cluster.votingMembers().some(({ id }) => id === localId);
-    return isVoter && metrics.logHungMs + metrics.storeHungMs === 0;
+    return isVoter && space?.isFull !== true && metrics.logHungMs + metrics.storeHungMs === 0;
   }
 
   async #priorityOfLeader(): Promise<number> {

@@ -30,6 +30,8 @@ export interface ReplacementDependencies {
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
+  /** The same without the members that are out of service. */
+  readonly inService: Pick<PeerLink, 'activeSinceMs'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly membership: Pick<MembershipChanges, 'add' | 'remove' | 'promote' | 'promoteSelf'>;
   readonly auth: Pick<AuthState, 'isEnabled'>;
@@ -154,7 +156,7 @@ export class Replacements {
 
   /** Checks both steps before the first, even without `--strict-reconfig-check`. */
   #checkRoom(old: Member | undefined): void {
-    const { cluster, peers, scope } = this.#dependencies;
+    const { cluster, inService: peers, scope } = this.#dependencies;
     const learners = cluster.members().filter(({ id, isLearner }) => isLearner && id !== old?.id);
     if (learners.length >= learnerLimit(cluster)) {
       refuse('the cluster has as many learners as --max-learners allows');

@@ -10,7 +10,7 @@ import { quorumOf } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 
-type Queries = Pick<ClusterQueries, 'members' | 'fact'>;
+type Queries = Pick<ClusterQueries, 'members' | 'fact' | 'room'>;
 
 interface State {
   readonly name: string;
@@ -46,14 +46,16 @@ export async function restartProblem(
 
 async function stateOf({ name, peerUrls }: InitialMember, queries: Queries): Promise<State> {
   try {
-    const [{ members }, leader] = await Promise.all([
+    const [{ members }, leader, room] = await Promise.all([
       Promise.any(peerUrls.map((url) => queries.members(url))),
       queries.fact(peerUrls, 'leader'),
+      queries.room(peerUrls),
     ]);
     const listed = members.find((each) => each.peerUrls.some((url) => peerUrls.includes(url)));
     if (listed === undefined) return { name, absence: 'has not joined' };
     // A learner never campaigns, so it may name a leader that is gone. Its answer must not count as `hasLeader`.
     if (listed.isLearner) return { name, absence: 'is a learner' };
+    if (room?.isOutOfService === true) return { name, absence: 'is out of service' };
     // kvorum 0.1 does not say who leads.
     return { name, hasLeader: leader !== 0n };
   } catch {

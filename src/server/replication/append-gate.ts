@@ -25,7 +25,7 @@ export interface AppendGateOptions {
 /** The disk space of a follower. */
 export interface AppendRoom {
   /** After true, the entries are written. After false, it is asked again at each tick, and more often under load. */
-  takes(entries: readonly Entry[]): boolean;
+  takes(entries: readonly Entry[], committedIndex: number): boolean;
 }
 
 export interface AppendStreams {
@@ -45,7 +45,7 @@ export interface AppendGateDependencies {
 /**
  * Gives Raft a leader's entries only while this member has room for them. To Raft, the others are late or lost.
  *
- * 1. The first append without room waits here with a few that follow it, and the leader's stream is paused.
+ * 1. The first append without room waits here with a few that follow it, and then the leader's stream is paused.
  * 2. What arrives beyond those is dropped. Each append is answered as an empty one at the place where the waiting
  *    ones begin. A rejection would make the leader send everything again at once.
  * 3. When there is room, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
@@ -53,10 +53,12 @@ export interface AppendGateDependencies {
  */
 export class AppendGate {
   readonly #maxUnappliedBytes: number;
+  readonly #maxWaitingBytes: number;
   readonly #dependencies: AppendGateDependencies;
   /** Consecutive appends of one term. */
   #waiting: Message[] = [];
   #waitingBytes = 0;
+  #hasPaused = false;
   /** The highest commit index that their sender has reported. */
   #commit = 0;
   /** The end of the last append that was dropped. */
@@ -64,6 +66,7 @@ export class AppendGate {
 
   constructor(options: AppendGateOptions, dependencies: AppendGateDependencies) {
     this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
+    this.#maxWaitingBytes = Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes);
     this.#dependencies = dependencies;
   }
 
@@ -79,8 +82,12 @@ export class AppendGate {
       if (first !== undefined) this.#open(first);
       first = this.#newPartOf(append);
       this.#keep(first);
-      driver.outlets.peers.pauseAppends(append.from, true);
     } else this.#keep(append);
+    // The first appends that follow say whether the others commit without this member.
+    if (!this.#hasPaused && this.#waitingBytes > this.#maxWaitingBytes / 4) {
+      this.#hasPaused = true;
+      driver.outlets.peers.pauseAppends(append.from, true);
+    }
     this.#commit = Math.max(this.#commit, append.commit);
     node.step(createMessage({ ...first, entries: [], commit: this.#commit }));
   }
@@ -112,7 +119,7 @@ export class AppendGate {
     const entries = node.newEntriesOf(append);
     if (entries.length === 0) return true;
     if (appends.isBlocked || !this.#hasMemoryFor(append)) return false;
-    if (room?.takes(entries) === false) return false;
+    if (room?.takes(entries, Math.max(this.#commit, append.commit)) === false) return false;
     unapplied.add(entries);
     return true;
   }
@@ -138,8 +145,7 @@ export class AppendGate {
     const end = this.#waiting.at(-1)?.entries.at(-1)?.index ?? append.index;
     const last = append.entries.at(-1);
     if (last === undefined) return;
-    const isFull = this.#waitingBytes > Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes);
-    if (isFull || append.index !== end) {
+    if (this.#waitingBytes > this.#maxWaitingBytes || append.index !== end) {
       this.#dropped = { index: last.index, logTerm: last.term };
       return;
     }
@@ -150,6 +156,7 @@ export class AppendGate {
   #open({ from }: Message): void {
     this.#waiting = [];
     this.#waitingBytes = 0;
+    this.#hasPaused = false;
     this.#commit = 0;
     this.#dropped = undefined;
     this.#dependencies.driver.outlets.peers.pauseAppends(from, false);

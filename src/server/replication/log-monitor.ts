@@ -2,12 +2,11 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
-import { formatNodeId, NO_NODE, type NodeId, ProposalDroppedError } from '../../raft/index.js';
+import { formatNodeId, NO_NODE, type NodeId } from '../../raft/index.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 
-const NOTHING = Buffer.alloc(0);
 /** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
 const LAST_WRITE_MS = 5000;
 const LAST_WRITE_CHECK_MS = 250;
@@ -32,7 +31,7 @@ export interface LogMonitorDependencies {
     | 'committedIndex'
     | 'lastIndex'
     | 'matchIndex'
-    | 'propose'
+    | 'proposeNothing'
     | 'transferLeader'
     | 'allowCampaigns'
     | 'stepDown'
@@ -139,7 +138,8 @@ export class LogMonitor {
     }
     const durableIndex = driver.matchIndex(memberId) ?? 0;
     if (driver.committedIndex > durableIndex) this.#transferLeadership();
-    else if (driver.lastIndex === durableIndex) this.#probe();
+    // That shows whether the other members commit entries without this one.
+    else if (driver.lastIndex === durableIndex) driver.proposeNothing();
   }
 
   #transferLeadership(): void {
@@ -151,16 +151,6 @@ export class LogMonitor {
       'transferee-member-id': formatNodeId(successor),
     });
     driver.transferLeader(successor);
-  }
-
-  /** Finds out whether the other members commit entries without this one. */
-  #probe(): void {
-    try {
-      this.#dependencies.driver.propose([NOTHING]);
-    } catch (error) {
-      // A leadership transfer is in progress, or this member was removed.
-      if (!(error instanceof ProposalDroppedError)) throw error;
-    }
   }
 }
 

@@ -209,6 +209,15 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
+  /** Adds an entry without effect, if this member leads and takes proposals. */
+  proposeNothing(): void {
+    try {
+      if (this.isLeader) this.propose([Buffer.alloc(0)]);
+    } catch (error) {
+      if (!(error instanceof ProposalDroppedError)) throw error;
+    }
+  }
+
   /** Whether this member leads others, and the last batch that it has proposed is not committed yet. */
   get isAppendInFlight(): boolean {
     return this.isLeader && this.committedIndex < this.#proposedIndex && !this.isAlone;
@@ -371,6 +380,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   useWitness(epoch: number): void {
     this.#node.useWitness(epoch);
+  }
+
+  reportPartner(isUnfit: boolean): void {
+    this.#node.reportPartner(isUnfit);
   }
 
   get needsWitness(): boolean {

@@ -46,6 +46,7 @@ export class SpaceAlarm {
   readonly #dependencies: SpaceAlarmDependencies;
   readonly #checks: BusyInterval;
   #isChecking = false;
+  #raising: Promise<unknown> | undefined;
   /** Whether an alarm with this member's id may be one that it has raised itself, in this run or an earlier one. */
   #mayBeOwn = true;
   /** Until this time, an alarm that this member has requested may still be applied. */
@@ -92,7 +93,10 @@ export class SpaceAlarm {
     }
     this.#expectedUntilMs = clock.nowMs() + RAISED_WITHIN_MS;
     this.#checks.wake();
-    await requests.raiseAlarm(this.#memberId, AlarmType.noSpace);
+    this.#raising ??= requests.raiseAlarm(this.#memberId, AlarmType.noSpace).finally(() => {
+      this.#raising = undefined;
+    });
+    await this.#raising;
   }
 
   get #isRaised(): boolean {

@@ -22,6 +22,8 @@ export interface IncomingSnapshotOptions {
  * again.
  */
 export const MAX_AWAITED = 2;
+/** Stands for the unknown size of a snapshot that did not fit, so that all that is optional goes. */
+export const SNAPSHOT_BYTES = Number.MAX_SAFE_INTEGER;
 
 /** The steps of receiving a database. Each is reported when it is done. */
 export type IncomingStep = 'body stored' | 'backend written' | 'backend staged';
@@ -174,8 +176,7 @@ export class IncomingSnapshots {
     return roomGuard(
       async () => (await roomIn(disk, directory, 'deletion')) - (space?.rewritingBytes ?? 0),
       () => {
-        // Its size is unknown, so all that is optional should go.
-        if (room !== undefined) room.refusedBytes = Number.MAX_SAFE_INTEGER;
+        if (room !== undefined) room.refusedBytes = SNAPSHOT_BYTES;
         return new SnapshotRefusedError('no space left for the snapshot beside the store');
       },
     );

@@ -17,7 +17,7 @@ export const MAX_CONCURRENT = 2;
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
- * leader a read of its whole store.
+ * leader a read of its whole store. The pause ends when that member has got room.
  */
 const PAUSES = { firstMs: 1000, longestMs: 2 * 60_000 };
 const FAILURES_BEFORE_CHECK = 1;
@@ -30,6 +30,8 @@ export interface OutgoingSnapshotDependencies {
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'matchIndex'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot'>;
+  /** What a member that is short of room has free for a snapshot; infinite for all others. */
+  readonly roomOf?: ((id: NodeId) => number) | undefined;
   /** Reports the result to Raft, once for each message. */
   readonly reportSnapshot: (id: NodeId, succeeded: boolean) => void;
 }
@@ -95,7 +97,13 @@ export class OutgoingSnapshots {
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
-    await this.#dependencies.scope.sleep(backOffMs(PAUSES, failures + 1)).catch(() => {});
+    const { scope, backend, roomOf = () => Infinity } = this.#dependencies;
+    const fits = (): boolean => roomOf(id) > backend.knownSizeBytes;
+    const hasFit = fits();
+    for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
+      await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
+      if (scope.isClosed || (!hasFit && fits())) return;
+    }
   }
 
   async #checkTables(): Promise<void> {

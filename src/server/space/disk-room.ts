@@ -5,26 +5,18 @@ import { ROOM_STEP_BYTES, spaceIn } from '../../storage/free-bytes.js';
 import { allowanceOf, roomFor, UNLIMITED, type Work } from '../../storage/space-budget.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { AppendRoom } from '../replication/append-gate.js';
+import { SNAPSHOT_BYTES } from '../snapshots/index.js';
 import { type Cost, type CostSource, costOf, plainBytesOf } from './entry-cost.js';
 
 const NO_REQUEST = new Uint8Array(0);
 
-export interface DiskRoomOptions {
-  /** A directory on the store's disk that no snapshot replaces. */
-  readonly storeDirectory: string;
-  readonly walDirectory: string;
-}
-
 export interface DiskRoomDependencies extends CostSource {
   readonly disk: Disk;
   readonly wal: Pick<Wal, 'sizeBytes'>;
-  readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedBytes' | 'liveBytes' | 'space'>;
-}
-
-/** What the entries between two measurements will take. */
-interface Promised {
-  readonly lastIndex: number;
-  readonly sizeBytes: number;
+  readonly backend: Backend;
+  /** A directory on the store's disk that no snapshot replaces. */
+  readonly storeDirectory: string;
+  readonly walDirectory: string;
 }
 
 /**
@@ -34,32 +26,35 @@ interface Promised {
 export class DiskRoom implements AppendRoom {
   /** Called when a new measurement is due. */
   onStale: () => void = () => {};
-  /** How far a follower takes puts. */
-  followerWork: Extract<Work, 'put' | 'catchUp' | 'deletion'> = 'put';
+  /** How far a follower takes puts that are not known to be committed. */
+  followerWork: Work = 'put';
   /** The size of the leader's append or snapshot that was too large for the disk; 0 if the last one was not. */
   refusedBytes = 0;
   /** What a leader may have promised to puts, for the sake of its followers' disks. */
   quorumBytes = Infinity;
   /** What the budget allows the WAL. */
   walAllowanceBytes = Infinity;
-  readonly #options: DiskRoomOptions;
   readonly #dependencies: DiskRoomDependencies;
   #storeSpace = UNLIMITED;
   #walSpace = UNLIMITED;
-  #promises: Promised[] = [];
+  /** What the entries between two measurements will take. */
+  #promises: { lastIndex: number; sizeBytes: number }[] = [];
   /** Promised since the last measurement began. */
   #recentBytes = 0;
+  /** The entries up to this one are known to be committed. */
+  #committedIndex = 0;
+  /** The first entry of an append that was refused since the last check. */
+  #refusedIndex = Infinity;
   /** A waiting append is offered again and again. */
   #priced: { readonly last: Entry | undefined; readonly cost: Cost } | undefined;
 
-  constructor(options: DiskRoomOptions, dependencies: DiskRoomDependencies) {
-    this.#options = options;
+  constructor(dependencies: DiskRoomDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** One at a time. The log ends at `lastIndex`. */
   async measure(lastIndex: number): Promise<void> {
-    const { disk, backend, wal } = this.#dependencies;
+    const { disk, backend, wal, storeDirectory, walDirectory } = this.#dependencies;
     const { consistentIndex, unflushedBytes, space } = backend;
     if (this.#recentBytes > 0) this.#promises.push({ lastIndex, sizeBytes: this.#recentBytes });
     this.#recentBytes = 0;
@@ -68,23 +63,19 @@ export class DiskRoom implements AppendRoom {
       (each) => Math.min(each.lastIndex, lastIndex) > consistentIndex,
     );
     [this.#storeSpace, this.#walSpace] = await Promise.all([
-      spaceIn(disk, this.#options.storeDirectory),
-      spaceIn(disk, this.#options.walDirectory),
+      spaceIn(disk, storeDirectory),
+      spaceIn(disk, walDirectory),
     ]);
-    const olderBytes = this.#promises.reduce(
-      (sum, { sizeBytes }) => sum + sizeBytes,
-      unflushedBytes,
-    );
+    const olderBytes = this.#promises.reduce((sum, each) => sum + each.sizeBytes, unflushedBytes);
     space.promisedBytes = olderBytes + this.#recentBytes;
-    this.walAllowanceBytes = allowanceOf(
-      wal.sizeBytes,
-      roomFor('optional', this.#walSpace) - space.wantedBytes,
-    );
+    const walRoomBytes = roomFor('optional', this.#walSpace, backend.knownSizeBytes);
+    this.walAllowanceBytes = allowanceOf(wal.sizeBytes, walRoomBytes - space.wantedBytes);
   }
 
   /** The room for this work at the last measurement. */
   measuredFor(work: Work): number {
-    return Math.min(roomFor(work, this.#storeSpace), roomFor(work, this.#walSpace));
+    const size = this.#dependencies.backend.knownSizeBytes;
+    return Math.min(roomFor(work, this.#storeSpace, size), roomFor(work, this.#walSpace, size));
   }
 
   /** What is left of that. The reserve of puts includes the running rewrite. */
@@ -118,7 +109,16 @@ export class DiskRoom implements AppendRoom {
     if (this.#recentBytes >= ROOM_STEP_BYTES) this.onStale();
   }
 
-  takes(entries: readonly Entry[]): boolean {
+  /** Whether committed entries were refused since the last call. Another member has applied `appliedIndex`. */
+  takeRefusal(appliedIndex: number): boolean {
+    this.#committedIndex = Math.max(this.#committedIndex, appliedIndex);
+    const isCommitted = this.#refusedIndex <= this.#committedIndex;
+    this.#refusedIndex = Infinity;
+    return isCommitted || this.refusedBytes === SNAPSHOT_BYTES;
+  }
+
+  takes(entries: readonly Entry[], committedIndex: number): boolean {
+    this.#committedIndex = Math.max(this.#committedIndex, committedIndex);
     const last = entries.at(-1);
     if (this.#priced === undefined || this.#priced.last !== last) {
       const requests = entries.map(({ type, data }) =>
@@ -133,9 +133,12 @@ export class DiskRoom implements AppendRoom {
     const isPut = work === 'put';
     // As at the leader, a put may begin at the border of its room, however large it is.
     const floor = isPut && this.followerWork !== 'deletion' ? 'catchUp' : 'deletion';
-    const mayBegin = !isPut || this.leftFor(this.followerWork) > 0;
+    // The others have not waited for this member, so its clients would wait in vain.
+    const isCommitted = (last?.index ?? 0) <= this.#committedIndex;
+    const mayBegin = !isPut || isCommitted || this.leftFor(this.followerWork) > 0;
     if (mayBegin && sizeBytes <= this.leftFor(floor)) return this.#take(sizeBytes);
     this.refusedBytes = sizeBytes > this.measuredFor(floor) ? sizeBytes : 0;
+    this.#refusedIndex = entries[0]?.index ?? Infinity;
     this.onStale();
     return false;
   }
@@ -143,6 +146,7 @@ export class DiskRoom implements AppendRoom {
   #take(sizeBytes: number): true {
     this.#priced = undefined;
     this.refusedBytes = 0;
+    this.#refusedIndex = Infinity;
     this.promise(sizeBytes);
     return true;
   }

@@ -19,14 +19,11 @@ export interface WaitingWritesDependencies {
   readonly alarms: Pick<Alarms, 'isRaised'>;
 }
 
-/** What the last check of the disks has found. */
-export interface Shortage {
-  /** Freeing cannot make more room now. */
-  readonly isExhausted: boolean;
-  /** Set if puts were not taken. It says why, for as long as that holds: an alarm may end between two checks. */
-  readonly refusal: { readonly explanation: string | undefined } | undefined;
-  /** This leader is full, but the next one will take the puts. */
-  readonly isHandingOver: boolean;
+/** The cluster's room for puts. An alarm may come or end between two checks. */
+interface Verdict {
+  readonly lacksQuorum: boolean;
+  /** Set while puts are refused. */
+  readonly explanation?: string | undefined;
 }
 
 type PricedWrite = Write & { readonly cost: Cost };
@@ -40,7 +37,9 @@ export class WaitingWrites implements WriteRoom {
   readonly #dependencies: WaitingWritesDependencies;
   #waiting: PricedWrite[] = [];
   #waitingBytes = 0;
-  #shortage: Shortage = { isExhausted: false, refusal: undefined, isHandingOver: false };
+  #verdict: Verdict = { lacksQuorum: false };
+  /** Freeing cannot make more room now. */
+  #isExhausted = false;
   /** The size of the largest waiting write that is too large for the disk; 0 if there is none. */
   wantedBytes = 0;
 
@@ -56,7 +55,7 @@ export class WaitingWrites implements WriteRoom {
 
   ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
     const { room, driver } = this.#dependencies;
-    if (this.#shortage.refusal !== undefined) return false;
+    if (this.#verdict.lacksQuorum) return false;
     // A follower counts its entries when they come back from the leader.
     const sizeBytes = driver.isLeader ? room.sizeOf(entries) : 0;
     if (driver.isLeader && sizeBytes > room.leftFor('put')) return false;
@@ -72,10 +71,11 @@ export class WaitingWrites implements WriteRoom {
   }
 
   /** Call it after each check. A write that has waited too long is dropped, and its client gets a timeout. */
-  retry(shortage: Shortage): void {
+  retry(verdict: Verdict, isExhausted: boolean): void {
     const nowMs = this.#dependencies.clock.nowMs();
     const writes = this.#waiting.filter(({ untilMs }) => untilMs > nowMs);
-    this.#shortage = shortage;
+    this.#verdict = verdict;
+    this.#isExhausted = isExhausted;
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.wantedBytes = 0;
@@ -87,7 +87,7 @@ export class WaitingWrites implements WriteRoom {
     const batch: PricedWrite[] = [];
     let batchBytes = 0;
     let promisedBytes = 0;
-    const reason = this.#shortage.refusal?.explanation;
+    const reason = this.#verdict.explanation;
     for (const write of writes) {
       const verdict =
         batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason !== undefined) : 'wait';
@@ -109,18 +109,17 @@ export class WaitingWrites implements WriteRoom {
     }
   }
 
-  #decide({ sizeBytes, work }: Cost, isFull: boolean): 'go' | 'wait' | 'full' | 'too large' {
+  #decide({ sizeBytes, work }: Cost, isRefused: boolean): 'go' | 'wait' | 'full' | 'too large' {
     const { room, driver } = this.#dependencies;
-    const { isHandingOver, isExhausted } = this.#shortage;
-    if (work === 'put' && isFull) return isHandingOver ? 'wait' : 'full';
+    if (work === 'put' && isRefused) return 'full';
     if (work === undefined || !driver.isLeader) return 'go';
     // A put may begin at the border of its room, or small ones would keep a large one out for ever.
-    if (work === 'put' && room.leftFor('put') <= 0) return 'wait';
+    if (work === 'put' && (this.#verdict.lacksQuorum || room.leftFor('put') <= 0)) return 'wait';
     const floor = work === 'put' ? 'catchUp' : 'deletion';
     if (sizeBytes <= room.leftFor(floor)) return 'go';
     if (sizeBytes <= room.measuredFor(floor)) return 'wait';
     this.wantedBytes = Math.max(this.wantedBytes, sizeBytes);
-    return isExhausted ? 'too large' : 'wait';
+    return this.#isExhausted ? 'too large' : 'wait';
   }
 
   /** Only the log can answer another member's put: the alarm refuses it there, or the next leader decides. */

@@ -69,6 +69,7 @@ export class Follower {
         installed: nothing,
         becameLeader: nothing,
         spaceExceeded: async () => {},
+        hasWitness: () => false,
         failed: (error) => {
           this.#failure = error;
         },

@@ -50,7 +50,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
           return state.lastIndex;
         },
         matchIndex: (id) => state.matches[Number(id) - 1],
-        propose() {
+        proposeNothing() {
           if (state.isTransferring) throw new ProposalDroppedError('leader-transferring');
           note('propose');
           state.lastIndex++;

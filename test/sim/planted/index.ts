@@ -3,6 +3,7 @@ import { KNOWN_BUGS } from './known.js';
 import { LEASE_BUGS } from './leases.js';
 import type { PlantedBug } from './plant.js';
 import { RAFT_BUGS } from './raft.js';
+import { SERVICE_BUGS } from './service.js';
 import { START_BUGS } from './starts.js';
 import { STORAGE_BUGS } from './storage.js';
 import { UNDO_BUGS } from './undo.js';
@@ -20,4 +21,5 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...START_BUGS,
   ...KNOWN_BUGS,
   ...UNDO_BUGS,
+  ...SERVICE_BUGS,
 };

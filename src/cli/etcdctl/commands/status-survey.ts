@@ -23,7 +23,7 @@ import { rivalsOf, sidesOf } from './status-sides.js';
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
 /** The findings of a member that answers only probes. */
-export const NOT_SERVING = ['starting', 'store_damaged'];
+export const NOT_SERVING = ['starting', 'store_damaged', 'out_of_service'];
 const NO_LOGIN = { user: '', password: '', prompt: '' };
 
 type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'notices' | 'restricted' | 'position'>;
@@ -134,8 +134,10 @@ export class Survey {
         endpoint,
         ...(told instanceof Error ? await this.#byHttp(endpoint, problem) : told),
       };
-      const isStarting = report.findings.some(({ name }) => NOT_SERVING.includes(name));
-      const cause = isStarting ? 'it does not serve clients yet' : problem;
+      const found = report.findings.find(({ name }) => NOT_SERVING.includes(name))?.name;
+      const absence =
+        found === 'out_of_service' ? 'it is out of service' : 'it does not serve clients yet';
+      const cause = found === undefined ? problem : absence;
       this.#session.terminal.writeError(
         `Failed to get the status of endpoint ${endpoint} (${cause})\n`,
       );

@@ -55,9 +55,11 @@ export interface WitnessDependencies extends Pick<RecordOwnerDependencies, 'peer
   readonly cluster: Pick<Cluster, 'witness'> & RecordOwnerDependencies['cluster'];
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
+  /** Whether the other voter's disk is full, and this member's is not. */
+  readonly isPartnerFull: () => boolean;
   readonly driver: Pick<
     RaftDriver,
-    'isLeader' | 'leadsAlone' | 'needsWitness' | 'witnessRead' | 'witnessWritten'
+    'isLeader' | 'leadsAlone' | 'needsWitness' | 'reportPartner' | 'witnessRead' | 'witnessWritten'
   >;
 }
 
@@ -202,8 +204,9 @@ export class Witness {
   }
 
   #tick(): void {
-    const { scope, driver } = this.#dependencies;
+    const { scope, driver, isPartnerFull } = this.#dependencies;
     this.#followEpoch();
+    driver.reportPartner(isPartnerFull());
     const { state, reason } = this.#verdict();
     if (reason !== this.#toldReason) {
       this.#toldReason = reason;

@@ -1,0 +1,41 @@
+import { EtcdError } from '../base/errors.js';
+import { Inspect } from '../proto/generated/kvorumpb.js';
+import { OUT_OF_SERVICE, type ServiceState } from '../server/index.js';
+import type { RpcMethod, StreamCall } from '../transport/index.js';
+import { IGNORING_RECEIVER } from './learner-gate.js';
+import { watched } from './rpc.js';
+
+/**
+ * A member that is out of service ends all streams and refuses all calls, except that for its findings. Clients of gRPC
+ * have lost their connections by then, so this is for the JSON gateway and the web UI.
+ */
+export function whileInService(methods: readonly RpcMethod[], service: ServiceState): RpcMethod[] {
+  const calls = new Set<StreamCall>();
+  const refusal = (): EtcdError => new EtcdError('Stopped', OUT_OF_SERVICE);
+  service.onChange((phase) => {
+    if (phase !== 'out') return;
+    const open = [...calls];
+    calls.clear();
+    for (const call of open) call.end(refusal());
+  });
+  return methods.map((method) => {
+    if (method.path === Inspect.methods.findings.path) return method;
+    if (method.kind === 'unary') {
+      return {
+        ...method,
+        handle(request, context, responder) {
+          if (service.phase === 'out') responder.respond(refusal());
+          else method.handle(request, context, responder);
+        },
+      };
+    }
+    return {
+      ...method,
+      open(call) {
+        if (service.phase !== 'out') return watched(method.open(call), call, calls);
+        call.end(refusal());
+        return IGNORING_RECEIVER;
+      },
+    };
+  });
+}

@@ -1,0 +1,122 @@
+/** What a member does when disks fill, as a pure function. docs/internals-store.md has the rules in words. */
+import { invariant } from '../../base/invariant.js';
+import type { RoomReport } from '../../peer/index.js';
+import { LEAVES_FREE_BYTES, type Work } from '../../storage/space-budget.js';
+
+/** Times are counted in checks, because a pause of the process says nothing about freeing. */
+export const CHECK_MS = 50;
+/** With no room and nothing being freed for this long, a member is full. Most readers have ended by then. */
+export const FULL_AFTER_MS = 1500;
+/** How long freeing or the alarm may take. A call that has waited so long can be answered before it times out. */
+export const PATIENCE_MS = 2 * FULL_AFTER_MS;
+/** Within this time clients hear that the member leaves, and their last calls end. */
+export const LEAVING_MS = 1000;
+
+/** Each state, with what the member reports of its disk, and whether it serves clients. */
+export const STATES = {
+  ample: { room: 'ample', phase: 'serving' },
+  tight: { room: 'tight', phase: 'serving' },
+  full: { room: 'full', phase: 'serving' },
+  leaving: { room: 'full', phase: 'leaving' },
+  out: { room: 'full', phase: 'out' },
+  returning: { room: 'tight', phase: 'out' },
+} as const;
+export type SpaceState = keyof typeof STATES;
+
+export interface Measurements {
+  readonly roomFor: (work: Work) => number;
+  readonly isAmple: boolean;
+  /** The size of a write or snapshot that is too large for the disk; 0 if there is none. */
+  readonly wantedBytes: number;
+  readonly isFreeing: boolean;
+  /** When a reader ends there will be something to free, and that needs the reserve. */
+  readonly hasReader: boolean;
+  /** The first entry that this member refuses although it is committed; 0 if there is none. */
+  readonly refusedIndex: number;
+  /** A linearizable read has succeeded since the member began to return. */
+  readonly hasCaughtUp: boolean;
+  readonly role: 'leader' | 'follower' | 'learner';
+  /** The other voters that are in service. */
+  readonly others: readonly (Partial<RoomReport> & { readonly id: bigint })[];
+  /** 1 if a witness lets either of two go on alone. */
+  readonly quorumSize: number;
+}
+
+/** The state, and for how long its causes have held. */
+export const START = {
+  state: 'ample' as SpaceState,
+  /** No room for puts, not counting the time of freeing. */
+  stuckMs: 0,
+  refusedIndex: 0,
+  refusedMs: 0,
+  leavingMs: 0,
+  /** Full disks leave no quorum for puts. */
+  noQuorumMs: 0,
+};
+export type Standing = Readonly<typeof START>;
+
+export function nextStanding(last: Standing, now: Measurements): Standing {
+  const { refusedIndex, role } = now;
+  const hasRoom = now.roomFor('put') > 0 && now.wantedBytes === 0;
+  const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
+  const isRefusing = refusedIndex > 0 && refusedIndex === last.refusedIndex;
+  const refusedMs = isRefusing ? last.refusedMs + CHECK_MS : 0;
+  const state = stateOf({ ...last, stuckMs, refusedMs }, now);
+  const leaves = isInService(last.state) && !isInService(state);
+  invariant(!leaves || isRefusing, 'only a member that refuses committed entries leaves service');
+  invariant(role !== 'leader' || isInService(state), 'a leader is in service');
+  // One that is out of service counts itself as full, so that it returns if it is needed.
+  const areFull = now.others.map((other) => other.state === 'full');
+  if (role !== 'learner') areFull.push(!takesPuts(state));
+  const withRoom = areFull.filter((isFull) => !isFull).length;
+  const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
+  const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
+  const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
+  return { state, stuckMs, refusedIndex, refusedMs, leavingMs, noQuorumMs };
+}
+
+const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
+export const takesPuts = (state: SpaceState): boolean => state === 'ample' || state === 'tight';
+
+function stateOf(last: Standing, now: Measurements): SpaceState {
+  const isExhausted = last.stuckMs >= FULL_AFTER_MS;
+  if (now.role !== 'leader') {
+    const waitMs = isExhausted && !now.isFreeing ? 5 * CHECK_MS : PATIENCE_MS;
+    if (isInService(last.state) && last.refusedMs >= waitMs) return 'leaving';
+    if (last.state === 'leaving') return last.leavingMs < LEAVING_MS ? 'leaving' : 'out';
+    const mayReturn = now.refusedIndex === 0 && (now.roomFor('catchUp') > 0 || last.noQuorumMs > 0);
+    if (!isInService(last.state) && !mayReturn) return 'out';
+    if (!isInService(last.state) && !now.hasCaughtUp) return 'returning';
+  }
+  // It stays full until optional work has room again, so that the alarm is not raised on and off.
+  const wasFull = !takesPuts(last.state);
+  const lacksRoom = now.roomFor(wasFull ? 'optional' : 'put') <= 0;
+  const refuses = now.role !== 'leader' && now.wantedBytes > 0;
+  if ((lacksRoom || refuses) && (wasFull || isExhausted)) return 'full';
+  return now.isAmple ? 'ample' : 'tight';
+}
+
+/** How far a follower takes puts that are not known to be committed. */
+export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
+  // It gives the leader time for the alarm. Then it uses its reserve, because only a later entry can help it.
+  const isWedged = stuckMs >= PATIENCE_MS && !now.isFreeing;
+  if (state === 'leaving' || (isWedged && noQuorumMs > 0 && !now.hasReader)) return 'deletion';
+  return isWedged || now.quorumSize === 1 ? 'catchUp' : 'put';
+}
+
+/** The alarm and the deletions follow the puts in the log. So those may take only a part of a quorum's reserves. */
+export function underWayBytes({ others, quorumSize }: Measurements): number {
+  const reserves = others.map(({ state = 'ample', snapshotBytes = 0 }) =>
+    state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
+  );
+  return (reserves.sort((a, b) => Number(a < b) - Number(a > b))[quorumSize - 2] ?? Infinity) / 4;
+}
+
+/** Those to whom a leader that is short of room may hand over: a quorum that is better off, or none. */
+export function successors({ state }: Standing, now: Measurements): bigint[] {
+  const betterOff = now.others.filter(({ state: other = 'full', snapshotBytes = 0 }) => {
+    if (now.wantedBytes > 0) return other !== 'full' && snapshotBytes > now.wantedBytes;
+    return other === 'ample' ? state !== 'ample' : other === 'tight' && state === 'full';
+  });
+  return betterOff.length >= now.quorumSize ? betterOff.map(({ id }) => id) : [];
+}

@@ -1,0 +1,70 @@
+import { causesOf, errorText, isNoSpace } from '../base/errors.js';
+import { layoutOf } from '../base/layout.js';
+import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
+import { type KvorumServer, OUT_OF_SERVICE } from '../server/index.js';
+import type { ServerOptions } from '../server/options.js';
+import type { Disk } from '../storage/disk.js';
+import { roomIn } from '../storage/free-bytes.js';
+import type { Work } from '../storage/space-budget.js';
+
+const CHECK_MS = 250;
+/** A little room may be enough for a start. It is tried as often as a supervisor would. */
+const RETRY_MS = 5000;
+
+/**
+ * A member that has not seen its disk fill in time, or starts on a full one, cannot keep its data open. If it has
+ * peers, it is out of service until there is room, and then starts again. A single member ends, as etcd does.
+ */
+export class FullDisk {
+  readonly #disk: Disk;
+  readonly #logger: Logger;
+  #options: ServerOptions | undefined;
+  /** As of the last run in this process. */
+  #memberCount: number | undefined;
+
+  constructor(dependencies: { readonly disk: Disk; readonly logger: Logger }) {
+    this.#disk = dependencies.disk;
+    this.#logger = dependencies.logger;
+  }
+
+  /** Opens the member, and notes where its data is and whether it has peers. */
+  async open<Server extends KvorumServer>(
+    options: ServerOptions,
+    open: () => Promise<Server>,
+  ): Promise<Server> {
+    this.#options = options;
+    const server = await open();
+    void server.stopped.then(() => {
+      this.#memberCount = server.cluster.memberCount;
+    });
+    return server;
+  }
+
+  /** Whether waiting can help. It cannot if inodes or a quota have run out, or the member has no data yet. */
+  async isCauseOf(failure: unknown): Promise<boolean> {
+    if (this.#options === undefined || !causesOf(failure).some(isNoSpace)) return false;
+    const { dataDir, initialMembers, initialClusterState } = this.#options;
+    const byFlags = initialClusterState === 'existing' ? Infinity : initialMembers.length;
+    if ((this.#memberCount ?? byFlags) < 2) return false;
+    const { backendPath } = layoutOf(dataDir);
+    if (!(await this.#disk.exists(backendPath)) || (await this.#hasRoom('rewrite'))) return false;
+    const fields = { error: errorText(failure) };
+    this.#logger.error(`${OUT_OF_SERVICE}: free space or enlarge the volume`, fields);
+    return true;
+  }
+
+  /** Resolves when another start is worth trying. Rejects when the scope closes. */
+  async wait(scope: Scope): Promise<void> {
+    for (let waitedMs = CHECK_MS; ; waitedMs += CHECK_MS) {
+      await scope.sleep(CHECK_MS);
+      if (await this.#hasRoom(waitedMs < RETRY_MS ? 'rewrite' : 'alarm')) return;
+    }
+  }
+
+  async #hasRoom(work: Work): Promise<boolean> {
+    const { dataDir = '', walDir } = this.#options ?? {};
+    const rooms = [dataDir, walDir || dataDir].map((path) => roomIn(this.#disk, path, work));
+    return Math.min(...(await Promise.all(rooms))) > 0;
+  }
+}

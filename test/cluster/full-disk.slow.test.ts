@@ -1,0 +1,168 @@
+/** One of three real disks fills. `server/out-of-service` has the rules, in virtual time. */
+import assert from 'node:assert/strict';
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { appendFileSync, rmSync, statfsSync } from 'node:fs';
+import { connect } from 'node:http2';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { requireProgram } from '../support/programs.js';
+import { repositoryRoot } from '../support/repository.js';
+import { mountedDirectory } from '../support/tmpfs.js';
+import { until, waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
+
+const MIB = 2 ** 20;
+const OUT = /out of service, because its disk is full/;
+const run = promisify(execFile);
+
+async function start(context: TestContext, flags: readonly string[] = []) {
+  const directory = mountedDirectory(context, 'size=400m');
+  if (directory === undefined) return undefined;
+  const memberFlags = [[], [], [`--data-dir=${join(directory, 'data')}`, ...flags]];
+  const cluster = await Cluster.start(context, { size: 3, memberFlags });
+  const [leader = assert.fail(), , full = assert.fail()] = cluster.members;
+  await cluster.lead(leader);
+  const url = `http://${full.clientAddress}`;
+  const ask = (path: string, init?: RequestInit) =>
+    fetch(url + path, init).then(
+      async (response) => `${response.status} ${await response.text()}`,
+      () => 'no answer',
+    );
+  const otherFile = join(directory, 'other.log');
+  return {
+    cluster,
+    leader,
+    full,
+    url,
+    ask,
+    endpoints: `--endpoints=${cluster.members.map((member) => member.clientAddress)}`,
+    leaveFree(freeBytes: number): void {
+      const { bavail, bsize } = statfsSync(directory);
+      // The member writes meanwhile, so the last bytes are taken by a write.
+      execFileSync('fallocate', ['-l', `${bavail * bsize - (freeBytes || MIB)}`, otherFile]);
+      if (freeBytes === 0)
+        assert.throws(() => appendFileSync(otherFile, Buffer.alloc(8 * MIB)), /ENOSPC/);
+    },
+    giveBack: () => rmSync(otherFile),
+    writeUntilOut: () =>
+      waitUntil('the member to be out of service', async () => {
+        await leader.client.put('load', 'x'.repeat(10_000));
+        return OUT.test(await ask('/readyz'));
+      }),
+    async assertIsOut(): Promise<void> {
+      assert.match(await ask('/livez'), /^200/);
+      assert.match(await ask('/health?serializable=true&exclude=NOSPACE'), /^200/);
+      for (const path of ['/readyz', '/readyz?exclude=linearizable_read', '/health'])
+        assert.match(await ask(path), /^503 .*its disk is full/s);
+      assert.match(await ask('/findings'), /"out_of_service"/);
+      assert.match(await ask('/metrics'), /^kvorum_finding\{name="out_of_service".*\} 1$/m);
+      await waitUntil('the gateway to refuse', async () =>
+        /^(?:503|no answer)/.test(
+          await ask('/v3/kv/range', { method: 'POST', body: '{"key":"AA==","serializable":true}' }),
+        ),
+      );
+      // A balancer takes a connection for ready when it has the server's settings.
+      const session = connect(url).on('error', () => {});
+      session.on('remoteSettings', () => assert.fail('the member has greeted a client of gRPC'));
+      await new Promise((resolve) => session.on('close', resolve));
+    },
+    async assertReturns(): Promise<void> {
+      await leader.client.put('last', 'before the return');
+      await waitUntil('the member to be ready', async () => /^200/.test(await ask('/readyz')));
+      const { stdout } = await kvorum(`--endpoints=${url}`, 'get', 'last', '--consistency=s');
+      assert.match(stdout, /before the return/);
+    },
+  };
+}
+
+const kvorum = (...args: string[]) =>
+  run(process.execPath, [join(repositoryRoot, 'bin', 'kvorum'), ...args]);
+
+for (const transport of ['native', 'grpc-js']) {
+  test(`a member without room sends the clients of etcd's library away, over ${transport}`, async (context) => {
+    const etcdctl = requireProgram(context, 'etcdctl');
+    const subject =
+      etcdctl && (await start(context, [`--experimental-grpc-transport=${transport}`]));
+    if (!etcdctl || !subject) return;
+    const { leader, full, url, endpoints } = subject;
+    const watches = Array.from({ length: 6 }, () => {
+      const child = spawn(etcdctl, [endpoints, 'watch', '--rev=1', 'config']);
+      context.after(() => child.kill());
+      const watch = { seen: '' };
+      child.stdout.on('data', (data) => {
+        watch.seen += data;
+      });
+      return watch;
+    });
+    const haveSeen = async (value: string): Promise<void> => {
+      await leader.client.put('config', value);
+      await until(() => watches.every(({ seen }) => seen.includes(value)));
+    };
+    await haveSeen('before');
+    const body = JSON.stringify({ create_request: { key: btoa('config') } });
+    const ofGateway = (await fetch(`${url}/v3/watch`, { method: 'POST', body })).text();
+
+    subject.leaveFree(17 * MIB);
+    await subject.writeUntilOut();
+    assert.match(await ofGateway, /server stopped/);
+    await subject.assertIsOut();
+    await haveSeen('after');
+    for (let count = 0; count < 6; count++) await run(etcdctl, [endpoints, 'put', 'a', 'b']);
+    await kvorum(`--endpoints=${full.clientAddress},${leader.clientAddress}`, 'put', 'a', 'b');
+    const { stdout, stderr } = await kvorum(endpoints, '--command-timeout=2s', 'status').catch(
+      (error) => error,
+    );
+    assert.match(stderr, /it is out of service/);
+    assert.match(stdout, /CRITICAL out_of_service.*Verdict: 2 of 3 members; one more loss/s);
+
+    subject.giveBack();
+    await subject.assertReturns();
+    assert.equal(full.output.split('this member is in service again').length, 2);
+    await full.stop();
+  });
+}
+
+for (const freeMib of [10, 0]) {
+  test(`a member that starts with ${freeMib} MiB free is out of service, and returns by itself`, async (context) => {
+    const subject = await start(context);
+    if (subject === undefined) return;
+    const { leader, full } = subject;
+    await full.kill();
+    await leader.client.put('missed', 'x');
+    subject.leaveFree(freeMib * MIB);
+    const started = full.start();
+    await subject.writeUntilOut();
+    await subject.assertIsOut();
+    subject.giveBack();
+    await started;
+    await subject.assertReturns();
+  });
+}
+
+for (const ending of ['gets room', 'is stopped']) {
+  test(`the leader's disk fills at once under writes, and then it ${ending}`, async (context) => {
+    const subject = await start(context);
+    if (subject === undefined) return;
+    const { cluster, leader, full } = subject;
+    await cluster.lead(full);
+    const acknowledged: string[] = [];
+    const write = async (key: string): Promise<void> => {
+      await full.client.put(key, 'x'.repeat(200_000));
+      acknowledged.push(key);
+    };
+    await write('first');
+    subject.leaveFree(0);
+    await assert.rejects(async () => {
+      for (let count = 0; count < 100; count++) await write(`key${count}`);
+    });
+    await cluster.waitForLeader(cluster.others(full));
+    await subject.writeUntilOut();
+    await subject.assertIsOut();
+    for (const key of acknowledged) assert.ok(await leader.client.get(key), key);
+    if (ending === 'is stopped') return await full.stop();
+    subject.giveBack();
+    await subject.assertReturns();
+    assert.equal(full.life, 'm3#1');
+  });
+}

@@ -1,0 +1,126 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import * as rules from '../../src/server/space/space-state.js';
+import { roomFor } from '../../src/storage/space-budget.js';
+
+const MIB = 2 ** 20;
+const { CHECK_MS, FULL_AFTER_MS, LEAVING_MS, PATIENCE_MS } = rules;
+type Facts = Partial<rules.Measurements> & { readonly freeMib: number };
+
+const other = (id: bigint, state?: 'ample' | 'tight' | 'full', snapshotBytes = 40 * MIB) =>
+  state === undefined ? { id } : { id, state, snapshotBytes };
+
+function measured({ freeMib, ...facts }: Facts): rules.Measurements {
+  return {
+    roomFor: (work) => roomFor(work, { freeBytes: freeMib * MIB, sizeBytes: Infinity }),
+    isAmple: freeMib >= 256,
+    wantedBytes: 0,
+    isFreeing: false,
+    hasReader: false,
+    refusedIndex: 0,
+    hasCaughtUp: false,
+    role: 'follower',
+    others: [other(2n, 'ample'), other(3n, 'ample')],
+    quorumSize: 2,
+    ...facts,
+  };
+}
+
+function after(durationMs: number, facts: Facts, from: rules.Standing = rules.START) {
+  let standing = from;
+  for (let ms = 0; ms < durationMs; ms += CHECK_MS)
+    standing = rules.nextStanding(standing, measured(facts));
+  return standing;
+}
+
+test('a member is full when freeing has not helped for a while, and until optional work has room', () => {
+  assert.equal(after(60_000, { freeMib: 40, isFreeing: true }).state, 'tight');
+  assert.equal(after(FULL_AFTER_MS - CHECK_MS, { freeMib: 40 }).state, 'tight');
+  const full = after(FULL_AFTER_MS, { freeMib: 40 });
+  assert.equal(full.state, 'full');
+  assert.equal(after(60_000, { freeMib: 50 }, full).state, 'full');
+  assert.equal(after(CHECK_MS, { freeMib: 57 }, full).state, 'tight');
+});
+
+test('it leaves service when it refuses a committed entry, and returns when it has caught up', () => {
+  const refusing = { freeMib: 20, refusedIndex: 7 };
+  const leaving = after(FULL_AFTER_MS, refusing);
+  assert.equal(leaving.state, 'leaving');
+  assert.equal(rules.followerWork(leaving, measured(refusing)), 'deletion');
+  const out = after(LEAVING_MS, refusing, leaving);
+  assert.equal(out.state, 'out');
+  assert.equal(after(60_000, { freeMib: 20, hasCaughtUp: true }, out).state, 'out');
+  const returning = after(60_000, { freeMib: 300 }, out);
+  assert.equal(returning.state, 'returning');
+  assert.equal(after(CHECK_MS, { freeMib: 300, hasCaughtUp: true }, returning).state, 'ample');
+  assert.equal(after(CHECK_MS, { freeMib: 30, hasCaughtUp: true }, returning).state, 'full');
+});
+
+test('while it frees space, it leaves only if it takes no entry for seconds', () => {
+  const freeing = { freeMib: 20, isFreeing: true };
+  let standing = rules.START as rules.Standing;
+  for (let refusedIndex = 1; refusedIndex < 10; refusedIndex++)
+    standing = after(PATIENCE_MS, { ...freeing, refusedIndex }, standing);
+  assert.equal(standing.state, 'tight');
+  assert.equal(after(CHECK_MS, { ...freeing, refusedIndex: 9 }, standing).state, 'leaving');
+});
+
+test('a quorum lacks room only if a full member is missing from it', () => {
+  const lacks = (facts: Facts): boolean =>
+    after(FULL_AFTER_MS, { role: 'leader', ...facts }).noQuorumMs > 0;
+  assert.equal(lacks({ freeMib: 20 }), false);
+  assert.equal(lacks({ freeMib: 20, others: [other(2n, 'ample')] }), true);
+  assert.equal(lacks({ freeMib: 20, others: [other(2n, 'ample')], quorumSize: 1 }), false);
+  assert.equal(lacks({ freeMib: 20, others: [], quorumSize: 1 }), true);
+  assert.equal(lacks({ freeMib: 300, others: [] }), false);
+  assert.equal(lacks({ freeMib: 300, others: [other(2n, 'full'), other(3n)] }), false);
+  assert.equal(lacks({ freeMib: 300, others: [other(2n, 'full'), other(3n, 'full')] }), true);
+  assert.equal(lacks({ freeMib: 20, role: 'learner', others: [other(2n, 'ample')] }), false);
+});
+
+test('a leader hands over only to a quorum that is better off', () => {
+  const successors = (durationMs: number, facts: Facts): bigint[] => {
+    const leading = { ...facts, role: 'leader' } as const;
+    return rules.successors(after(durationMs, leading), measured(leading));
+  };
+  const tight = [other(2n, 'tight'), other(3n, 'ample', 900 * MIB)];
+  assert.deepEqual(successors(CHECK_MS, { freeMib: 40 }), [2n, 3n]);
+  assert.deepEqual(successors(CHECK_MS, { freeMib: 40, others: tight }), []);
+  assert.deepEqual(successors(FULL_AFTER_MS, { freeMib: 40, others: tight }), [2n, 3n]);
+  assert.deepEqual(
+    successors(FULL_AFTER_MS, { freeMib: 40, others: [other(2n), other(3n, 'ample')] }),
+    [],
+  );
+  const large = { freeMib: 300, wantedBytes: 500 * MIB, others: tight };
+  assert.deepEqual(successors(CHECK_MS, large), []);
+  assert.deepEqual(successors(CHECK_MS, { ...large, quorumSize: 1 }), [3n]);
+});
+
+test('whatever is measured, the invariants hold, and a member that is well ends up in service', () => {
+  const facts = fc.record({
+    freeMib: fc.constantFrom(0, 13, 20, 30, 50, 60, 300),
+    wantedBytes: fc.constantFrom(0, 0, 100 * MIB),
+    isFreeing: fc.boolean(),
+    refusedIndex: fc.nat(2),
+    hasCaughtUp: fc.boolean(),
+    role: fc.constantFrom('leader', 'follower', 'follower', 'learner'),
+    others: fc.subarray([other(2n, 'full'), other(3n, 'ample')]),
+  });
+  const steps = fc.array(fc.tuple(fc.constantFrom(CHECK_MS, 500, 3500), facts));
+  fc.assert(
+    fc.property(steps, (all) => {
+      const last = all.reduce<rules.Standing>(
+        (from, [ms, each]) => after(ms, each, from),
+        rules.START,
+      );
+      assert.equal(after(2 * LEAVING_MS, { freeMib: 300, hasCaughtUp: true }, last).state, 'ample');
+    }),
+  );
+});
+
+test('what puts must leave free grows with the store, from 24 to 48 MiB', () => {
+  const leftMib = (storeMib: number): number =>
+    -roomFor('put', { freeBytes: 0, sizeBytes: Infinity }, storeMib * MIB) / MIB;
+  assert.deepEqual([0, 8, 16, 32, 1000].map(leftMib), [24, 24, 32, 48, 48]);
+});

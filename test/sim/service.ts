@@ -1,0 +1,71 @@
+import { quorumOf } from '../../src/membership/index.js';
+import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
+import type { SimMachine } from './member.js';
+import type { SimNetwork } from './network.js';
+import type { Scheduler } from './scheduler.js';
+
+/** A member measures its disk each second, and may need a snapshot. */
+const RETURN_MS = 5000;
+
+const hasRoom = ({ disk }: SimMachine): boolean =>
+  disk.reportedFreeBytes > LEAVES_FREE_BYTES.besideReader;
+
+const isWell = (machine: SimMachine): boolean =>
+  Boolean(machine.server?.leaderId) &&
+  machine.process?.isHeld === false &&
+  hasRoom(machine) &&
+  machine.disk.isHealthy &&
+  !machine.isDamaged;
+
+/**
+ * A member leaves service only for its disk's sake, and only if entries were committed without it. Whenever a quorum is
+ * well, all of its members are in service.
+ */
+export class ServiceCheck {
+  readonly #scheduler: Scheduler;
+  readonly #network: SimNetwork;
+  #committedIndex = 0;
+  /** The end of each log before the last event. A member that leaves takes more entries at once. */
+  readonly #lastIndexes = new Map<SimMachine, number>();
+  readonly #shortMs = new Map<SimMachine, number>();
+  /** The members that are out of service, and when each last had a reason. */
+  readonly #excusedMs = new Map<SimMachine, number>();
+
+  constructor(scheduler: Scheduler, network: SimNetwork) {
+    this.#scheduler = scheduler;
+    this.#network = network;
+  }
+
+  /** Throws if something does not hold. */
+  check(machines: readonly SimMachine[]): void {
+    const { nowMs } = this.#scheduler;
+    for (const machine of machines) {
+      const { server, life } = machine;
+      this.#committedIndex = Math.max(this.#committedIndex, server?.committedIndex ?? 0);
+      // A paused process has not seen the room.
+      const hasSeenRoom =
+        machine.disk.freeBytes > LEAVES_FREE_BYTES.besideReader && !machine.process?.isHeld;
+      if (!hasSeenRoom || machine.disk.sizeBytes < Infinity) this.#shortMs.set(machine, nowMs);
+      if (server?.isOutOfService !== true) {
+        this.#excusedMs.delete(machine);
+        this.#lastIndexes.set(machine, server?.raft.driver.lastIndex ?? 0);
+        continue;
+      }
+      if (!this.#excusedMs.has(machine)) {
+        if ((this.#lastIndexes.get(machine) ?? 0) >= this.#committedIndex)
+          throw new Error(`${life} leaves service, although it has all that is committed`);
+        if (nowMs - (this.#shortMs.get(machine) ?? -Infinity) > RETURN_MS)
+          throw new Error(`${life} leaves service, although its disk has room`);
+        this.#excusedMs.set(machine, nowMs);
+      }
+      const voters = server.cluster.votingMembers().map(({ id }) => id);
+      const well = machines.filter(
+        (each) => isWell(each) && voters.includes(each.server?.memberId ?? 0n),
+      );
+      const isQuorumWell = this.#network.isWhole && well.length >= quorumOf(voters.length);
+      if (!isQuorumWell || !isWell(machine)) this.#excusedMs.set(machine, nowMs);
+      else if (nowMs - (this.#excusedMs.get(machine) ?? 0) > RETURN_MS)
+        throw new Error(`${life} stays out of service, although it is well, and so is a quorum`);
+    }
+  }
+}
