@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { setMaxListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../src/base/errors.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { OUT_OF_SERVICE } from '../../src/server/index.js';
 import { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
@@ -39,12 +41,23 @@ interface Site {
   readonly done: Map<Kind, number>;
   readonly failed: Map<Kind, number>;
   mostEntriesBehind: number;
+  /** How often it has left service while the other program had its space. */
+  excusedLeaves: number;
+  isSqueezed: boolean;
 }
 
 const add = <Key>(counts: Map<Key, number>, key: Key): unknown =>
   counts.set(key, (counts.get(key) ?? 0) + 1);
 const listed = (counts: Map<string, number>): string[] =>
   [...counts.keys()].sort().map((what) => `  ${counts.get(what)} ${what}`);
+
+/** By its log: how often the member has left service, and whether it has not returned. */
+function serviceOf({ machine }: Site): { leaves: number; isOut: boolean } {
+  const log = readFileSync(machine.logPath, 'utf8');
+  const count = (text: string): number => log.split(text).length - 1;
+  const leaves = count(`"msg":"${OUT_OF_SERVICE}`);
+  return { leaves, isOut: leaves > count('"msg":"this member is in service again') };
+}
 
 /** Three unequal members, whose clients write faster than space is freed. Nobody restarts one, or disarms an alarm. */
 export class ClusterSoak {
@@ -80,6 +93,8 @@ export class ClusterSoak {
       done: new Map(),
       failed: new Map(),
       mostEntriesBehind: 0,
+      excusedLeaves: 0,
+      isSqueezed: false,
     }));
     setMaxListeners(100, this.#end.signal);
   }
@@ -163,19 +178,29 @@ export class ClusterSoak {
     await this.#count(site, 'puts', load.put(site.client));
   }
 
-  #statuses() {
-    return Promise.all(
-      this.#sites.map(({ client }) => client.call(Maintenance.methods.status, {})),
+  /** Those of the members that are in service. */
+  async #statuses() {
+    const answers = this.#sites.map((site) =>
+      site.client.call(Maintenance.methods.status, {}).then(
+        (status) => [{ site, ...status }],
+        (error: unknown) => {
+          const { leaves, isOut } = serviceOf(site);
+          // The client may not have connected again yet.
+          if (isOut || leaves > 0) return [];
+          throw error;
+        },
+      ),
     );
+    return (await Promise.all(answers)).flat();
   }
 
   async #moveLeader(): Promise<void> {
     const statuses = await this.#statuses();
-    const index = statuses.findIndex(({ header, leader }) => header?.memberId === leader);
-    const site = this.#sites[index];
+    const { site } = statuses.find(({ header, leader }) => header?.memberId === leader) ?? {};
+    const others = statuses.filter((status) => status.site !== site);
     // An election is changing the leader already.
-    if (site === undefined) return;
-    const targetId = this.#dice.oneOf(statuses.toSpliced(index, 1)).header?.memberId ?? 0n;
+    if (site === undefined || others.length === 0) return;
+    const targetId = this.#dice.oneOf(others).header?.memberId ?? 0n;
     await this.#count(
       site,
       'leader moves',
@@ -184,10 +209,21 @@ export class ClusterSoak {
   }
 
   async #noteLags(): Promise<void> {
-    const applied = (await this.#statuses()).map(({ raftAppliedIndex }) => raftAppliedIndex);
-    for (const [index, site] of this.#sites.entries()) {
-      const behind = Math.max(...applied) - (applied[index] ?? 0);
-      site.mostEntriesBehind = Math.max(site.mostEntriesBehind, behind);
+    const statuses = await this.#statuses();
+    const newest = Math.max(...statuses.map(({ raftAppliedIndex }) => raftAppliedIndex));
+    for (const { site, raftAppliedIndex } of statuses)
+      site.mostEntriesBehind = Math.max(site.mostEntriesBehind, newest - raftAppliedIndex);
+    this.#judgeService();
+  }
+
+  #judgeService(): void {
+    for (const site of this.#sites) {
+      const { leaves } = serviceOf(site);
+      if (site.isSqueezed) site.excusedLeaves = leaves;
+      assert.ok(
+        leaves === site.excusedLeaves,
+        `${site.machine.options.name} has left service for load alone`,
+      );
     }
   }
 
@@ -203,6 +239,7 @@ export class ClusterSoak {
     console.log(
       `${this.position}: another program takes space from ${machines.map(({ options }) => options.name).join(', ')}`,
     );
+    for (const site of this.#sites) site.isSqueezed = machines.includes(site.machine);
     const endMs = performance.now() + this.#dice.between(MINUTE_MS, 2 * MINUTE_MS);
     while (performance.now() < endMs && (await this.#pause(TAKING.intervalMs))) {
       for (const { volume } of machines) {
@@ -210,6 +247,8 @@ export class ClusterSoak {
           volume.take(TAKING.stepBytes);
       }
     }
+    this.#judgeService();
+    for (const site of this.#sites) site.isSqueezed = false;
     for (const { volume } of machines) volume.giveBack();
     console.log(`${this.position}: it gives the space back`);
   }
@@ -218,8 +257,14 @@ export class ClusterSoak {
     const serving = (kind: Kind): number => this.#sites.filter(({ done }) => done.has(kind)).length;
     for (let minute = 1; minute <= this.#options.minutes; minute++) {
       await delay(MINUTE_MS);
-      assert.ok(serving('local reads') === 3, 'a member has served no local read for a minute');
-      // One member may be behind.
+      for (const site of this.#sites) {
+        const isExcused = site.isSqueezed || serviceOf(site).isOut;
+        assert.ok(
+          site.done.has('local reads') || isExcused,
+          'a member has served no local read for a minute',
+        );
+      }
+      // One member may be behind, or out of service.
       for (const kind of ['reads', 'renewals'] as const) {
         assert.ok(serving(kind) >= 2, `two members have served no ${kind} for a minute`);
       }
@@ -273,7 +318,7 @@ export class ClusterSoak {
       const { leastFreeBytes, memoryBytes } = machine.takePeaks();
       const counts = KINDS.map((kind) => `${kind} ${done.get(kind) ?? 0}/${failed.get(kind) ?? 0}`);
       lines.push(
-        `  ${machine.options.name}: least free ${Math.floor(leastFreeBytes / MIB)} MiB, memory ${Math.round(memoryBytes / MIB)} MiB,` +
+        `  ${machine.options.name}: left service ${serviceOf(site).leaves} times, least free ${Math.floor(leastFreeBytes / MIB)} MiB, memory ${Math.round(memoryBytes / MIB)} MiB,` +
           ` entries behind ${site.mostEntriesBehind}; ${counts.join(', ')}`,
       );
       done.clear();
