@@ -22,6 +22,8 @@ const MARK_BYTES = 20;
 const CRC_AT = 16;
 /** How long the mark may lag behind entries, so that no append pays for it. */
 const MARK_DELAY_MS = 100;
+/** A deleted mark comes back only after this time. At once, it would make a running "rm -r" of its directory fail. */
+const RETURN_DELAY_MS = 2000;
 
 export const syncMarkPath = (directory: string): string => join(directory, SYNC_MARK);
 
@@ -109,6 +111,8 @@ export class SyncMarkWriter {
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
   #hasFailed = false;
+  #hasWritten = false;
+  #missingSinceMs: number | undefined;
 
   constructor(directory: string, mark: SyncMark, dependencies: WriterDependencies) {
     this.#directory = directory;
@@ -167,11 +171,17 @@ export class SyncMarkWriter {
 
   /** The file is opened each time, so that one that was deleted comes back. */
   async #write(mustSync: boolean): Promise<void> {
-    const { disk } = this.#dependencies;
+    const { disk, clock } = this.#dependencies;
     const path = syncMarkPath(this.#directory);
     const existing = await disk.open(path, 'write').catch((error: unknown) => {
       if (!hasCode(error, 'ENOENT')) throw error;
     });
+    if (existing === undefined && this.#hasWritten && !mustSync) {
+      this.#missingSinceMs ??= clock.nowMs();
+      if (clock.nowMs() - this.#missingSinceMs < RETURN_DELAY_MS) return;
+    }
+    this.#hasWritten = true;
+    this.#missingSinceMs = undefined;
     const file = existing ?? (await disk.open(path, 'create'));
     try {
       await promised((done) => file.write(this.#mark.encode(), MARK_BYTES, 0, done));

@@ -17,6 +17,7 @@ import {
 } from '../../../src/storage/wal/index.js';
 import { readSyncMark } from '../../../src/storage/wal/sync-mark.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { turns } from '../../support/wait.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 
 const OPTIONS = { directory: '/wal', segmentSizeBytes: 4096, keepsSyncMark: true };
@@ -115,6 +116,19 @@ test('a mark that is damaged or missing is written again', async () => {
     assert.equal((await openWal(OPTIONS, on(disk))).entries.length, 2);
     assert.deepEqual(disk.content(MARK), mark);
   }
+});
+
+test('a mark that is deleted under an open log comes back, but not while "rm -r" may still run', async () => {
+  const { disk, clock, put } = await logOf(1);
+  const isMarkedAfter = async (delayMs: number): Promise<boolean> => {
+    await put();
+    clock.advance(delayMs);
+    await turns(20);
+    return await disk.exists(MARK);
+  };
+  await disk.remove(MARK);
+  assert.equal(await isMarkedAfter(100), false);
+  assert.equal(await isMarkedAfter(2000), true);
 });
 
 test('a log goes on if its mark cannot be written', async () => {
