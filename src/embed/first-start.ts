@@ -16,7 +16,7 @@ import { BlankPeerHandler } from '../http/index.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
 import { InitialRestore } from '../start/initial-restore.js';
 import { InitialSnapshot } from '../start/initial-snapshot.js';
-import { nodeDisk } from '../storage/disk.js';
+import type { Disk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 
 /**
@@ -28,11 +28,12 @@ export async function firstStartDependencies(
   options: ServerOptions,
   dependencies: {
     readonly peers: Pick<Listeners, 'serveHttp'>;
+    readonly disk: Disk;
     readonly clock: Clock;
     readonly logger: Logger;
   },
 ): Promise<Pick<ServerDependencies, 'announcer' | 'restorer'>> {
-  const { peers, clock, logger } = dependencies;
+  const { peers, disk, clock, logger } = dependencies;
   const announcer = new BlankPeerHandler((handler) => peers.serveHttp({ handler }));
   const { initialRestore, backup } = config;
   if (initialRestore === undefined) return { announcer };
@@ -50,7 +51,7 @@ export async function firstStartDependencies(
       encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile).catch(withoutKey);
     const [storage, hiddenStorage] = await openBothWays(url, key);
     const settings = { ...options, ...initialRestore };
-    const tools = { storage, hiddenStorage, disk: nodeDisk, clock, logger };
+    const tools = { storage, hiddenStorage, disk, clock, logger };
     const file = await sourceFileAt(url);
     if (file === undefined) return { announcer, restorer: new InitialRestore(settings, tools) };
     const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);

@@ -25,10 +25,15 @@ export async function startServer(
   const witness = await openWitness(config);
   const run: MemberRun = { repairs, fullDisk, witness };
   const starting = repairs.run(() => startMember(config, dependencies, run));
-  const stopped = starting.then((member) => member.stopped).finally(() => witness?.close?.());
+  const stopped = starting
+    .then((member) => member.stopped)
+    .finally(() => Promise.all([witness?.close?.(), run.disk?.close()]));
   // Only some callers wait for this promise, so an error must not count as unhandled.
   stopped.catch(() => {});
-  const { current, stop } = await starting;
+  const { current, stop } = await starting.catch(async (error: unknown) => {
+    await run.disk?.close();
+    throw error;
+  });
   return {
     clientUrls: current().clientUrls,
     pageUrls: current().pageUrls,
@@ -36,7 +41,10 @@ export async function startServer(
       return current().leadership;
     },
     empty: () => current().empty(),
-    stop,
+    async stop() {
+      await stop();
+      await run.disk?.close();
+    },
     stopped,
   };
 }

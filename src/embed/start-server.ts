@@ -13,6 +13,9 @@ import type { MvccStore } from '../mvcc/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
 import { type FullDisk, GuardedServer, type Restarts } from '../start/index.js';
+import { nodeDisk } from '../storage/disk.js';
+import { HeldDisk } from '../storage/held-disk.js';
+import { holdsOf } from '../storage/holds.js';
 import { requiresClientCertificates } from '../transport/index.js';
 import { createClientService, type ServeDependencies } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
@@ -82,6 +85,8 @@ export interface MemberRun {
   /** The configuration for the sockets, and for the member, as the first start has completed them. */
   listening?: Config;
   settled?: Config;
+  /** Opened only once, so that a restart stays with the same directories. */
+  disk?: HeldDisk;
 }
 
 /** One start of a member; see `startServer` in restarts.ts. */
@@ -142,12 +147,24 @@ export async function startMember(
       resolver,
     });
     const options = serverOptions(run.settled, log);
-    const first = await firstStartDependencies(config, options, { ...tools, peers: sockets.peers });
+    run.disk ??= await HeldDisk.open(options, {
+      disk: nodeDisk,
+      takeHold: holdsOf(process.platform),
+      clock,
+      logger: logger.child('storage/disk'),
+    });
+    const { disk } = run;
+    const first = await firstStartDependencies(config, options, {
+      ...tools,
+      disk,
+      peers: sockets.peers,
+    });
     const parts = {
       logger,
       clock,
       random,
       network,
+      disk,
       repairs,
       activity,
       ...first,

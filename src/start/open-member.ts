@@ -39,6 +39,7 @@ export async function openMemberData(
   try {
     for (;;) {
       show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
+      await assertNotReplaced(start);
       const directory = await inspect(start);
       let data: OpenedMember | undefined;
       try {
@@ -71,6 +72,7 @@ async function follow(
     const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
     show(start, activityOf(plan, surroundings, directory.kind !== 'blank'));
+    if (plan.kind !== 'wait') await assertNotReplaced(start);
     const { disk, layout, options } = start;
     if (plan.forceRefusal !== undefined)
       await writeSmallFile(disk, layout.forceRefusedMark, refusalMark(plan.forceRefusal, options));
@@ -82,6 +84,15 @@ async function follow(
     if (outcome === 'inspect again') return undefined;
     if (outcome !== 'ask again') return await finishOpening(outcome, start);
   }
+}
+
+/** What this process knows of its data says nothing about a directory that has taken its place. */
+async function assertNotReplaced({ disk }: Start): Promise<void> {
+  const path = await disk.findReplaced?.();
+  if (path === undefined) return;
+  throw new DataDirectoryError(
+    `another program has replaced ${path} since this process opened it: start the member again`,
+  );
 }
 
 function show({ activity }: Start, now: StartActivity): void {

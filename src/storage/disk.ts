@@ -75,6 +75,13 @@ export interface OpenOptions {
   readonly writesThrough?: boolean;
 }
 
+/** A directory for a library that works on files by path. */
+export interface PinnedDirectory {
+  /** Leads to the same directory until {@link release}, if the system allows. */
+  readonly path: string;
+  release(): Promise<void>;
+}
+
 /** Access to files by path. Errors are those of node:fs, with their `code`. */
 export interface Disk {
   open(path: string, mode: OpenMode, options?: OpenOptions): Promise<DiskFile>;
@@ -108,6 +115,10 @@ export interface Disk {
   isLocked(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable (fsync). */
   syncDirectory(path: string): Promise<void>;
+  /** Only the disk of a member has this and the next method; see `held-disk.ts`. */
+  pin?(directory: string): Promise<PinnedDirectory>;
+  /** A path of the member at which another program has put something else. */
+  findReplaced?(): Promise<string | undefined>;
   /** For paths that users give; see `base/pipes.ts`. A simulated disk has no pipes. */
   readonly pipes?: {
     isPipe(path: string): boolean;

@@ -68,7 +68,7 @@ export async function openLevelDatabase(
       });
       await whileLocked(manifest, (scratch) => overlappingTables.repair(manifest, scratch));
     }
-    store = await openLevel(options, { mustExist: true });
+    store = await openLevel(options, { mustExist: true, disk });
   }
   return new LevelDatabase(store, manifest, options, clock);
 }
@@ -80,7 +80,7 @@ export async function openLevelDatabase(
 export async function assertNotInUse(path: string, disk: Disk): Promise<void> {
   if (hasDatabases(disk)) return;
   for (const directory of [path, join(path, METADATA_DIRECTORY)]) {
-    if (await disk.exists(directory)) await assertUnlocked(directory);
+    if (await disk.exists(directory)) await assertUnlocked(directory, disk);
   }
 }
 
@@ -93,10 +93,12 @@ async function openWithLogs(
   const isNew = !(await disk.exists(join(options.path, 'CURRENT')));
   const logs = new HeldLogs(manifest);
   await logs.hold();
-  const store = await openLevel(options, { mustExist: !isNew }).catch(async (error: unknown) => {
-    await logs.release();
-    throw error;
-  });
+  const store = await openLevel(options, { mustExist: !isNew, disk }).catch(
+    async (error: unknown) => {
+      await logs.release();
+      throw error;
+    },
+  );
   try {
     // LevelDB has created its files, but a power failure could still bring back an earlier `CURRENT`.
     if (isNew) await disk.syncDirectory(options.path);
@@ -118,7 +120,7 @@ async function openWithLogs(
 
 async function closeAndThrow(store: LevelStore, error: unknown): Promise<never> {
   await store.close();
-  throw error;
+  return store.rethrow(error);
 }
 
 /** Shortens a long manifest, and cuts wide tables. Resolves to false if there was no room for all cuts. */
@@ -167,7 +169,7 @@ async function whileLocked<T>(
     await disk.makeDirectory(scratch);
     // Without links, the lock keeps out only those that do the same work.
     await disk.link(join(path, 'LOCK'), join(scratch, 'LOCK')).catch(() => {});
-    const holder = await openLevel({ path: scratch, cacheSizeBytes: 0 });
+    const holder = await openLevel({ path: scratch, cacheSizeBytes: 0 }, { disk });
     return await work(scratch).finally(() => holder.close().then(() => disk.removeTree(scratch)));
   } finally {
     release();

@@ -2,7 +2,9 @@
 
 import { Level } from 'level';
 import { errorText } from '../../base/errors.js';
+import type { Disk, PinnedDirectory } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
+import { showPath } from '../holds.js';
 import { type DatabaseOptions, MAX_TABLE_BYTES } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
 import type { StoreRange, StoreView } from './key-value-store.js';
@@ -19,7 +21,13 @@ interface RangeMethods {
   compactRange(start: Buffer, end: Buffer): Promise<void>;
 }
 
-export type LevelStore = Level<Buffer, Buffer> & RangeMethods;
+export type LevelStore = Level<Buffer, Buffer> &
+  RangeMethods & {
+    /** Throws an error of this store, with the path that the operator knows. */
+    rethrow(error: unknown): never;
+  };
+
+type PinningDisk = Pick<Disk, 'pin'>;
 
 /**
  * LevelDB maps up to 1,000 tables and closes their files. That is enough for 4 GiB in tables of one memtable each. It
@@ -37,10 +45,10 @@ export const BEYOND_LAST_KEY = Buffer.from([0xff]);
  */
 export async function openLevel(
   options: DatabaseOptions,
-  { mustExist = false } = {},
+  { mustExist = false, disk = {} }: { mustExist?: boolean; disk?: PinningDisk } = {},
 ): Promise<LevelStore> {
-  const release = await reserve(options.path);
-  const store = new Level<Buffer, Buffer>(options.path, {
+  const { path, release } = await reserve(options.path, disk);
+  const store = new Level<Buffer, Buffer>(path, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     createIfMissing: !mustExist,
@@ -51,15 +59,25 @@ export async function openLevel(
     // The quota limits the stored size, which should reflect the size of the data.
     compression: false,
   });
-  store.once('closed', release);
   try {
     await store.open();
   } catch (error) {
-    release();
-    throw openError(options.path, error);
+    await release();
+    throw openError(options.path, showPath(error, path, options.path));
   }
   if (!hasRangeMethods(store)) throw new BackendError('level is not backed by classic-level');
-  return store;
+  const close = store.close.bind(store);
+  let released: Promise<void> | undefined;
+  return Object.assign(store, {
+    async close(): Promise<void> {
+      await close();
+      released ??= release();
+      await released;
+    },
+    rethrow(error: unknown): never {
+      throw showPath(error, path, options.path);
+    },
+  });
 }
 
 /**
@@ -91,30 +109,46 @@ export function openView(store: LevelStore, range: StoreRange, reverse = false):
  * tries to open the database with an option that fails if it exists; before that, LevelDB takes its lock, and
  * releases it again.
  */
-export async function assertUnlocked(path: string): Promise<void> {
-  const release = await reserve(path);
+export async function assertUnlocked(directory: string, disk: PinningDisk = {}): Promise<void> {
+  const { path, release } = await reserve(directory, disk);
   const probe = new Level<Buffer, Buffer>(path, { errorIfExists: true, createIfMissing: false });
   try {
     await probe.open();
     await probe.close();
   } catch (error) {
-    if (causeCode(error) === 'LEVEL_LOCKED') throw openError(path, error);
+    if (causeCode(error) === 'LEVEL_LOCKED')
+      throw openError(directory, showPath(error, path, directory));
   } finally {
-    release();
+    await release();
   }
 }
 
 /**
  * LevelDB itself would refuse to open a database twice in one process, but release its lock in doing so. Then another
  * process could write to the open database.
+ *
+ * Its own threads create and delete files by path at any time, so it gets a path that follows the directory.
  */
-async function reserve(path: string): Promise<() => void> {
-  const release = await reserveDirectory(path);
-  if (release !== undefined) return release;
-  throw new BackendLockedError(`backend: ${path} is in use by this process`);
+async function reserve(path: string, disk: PinningDisk): Promise<PinnedDirectory> {
+  const endReservation = await reserveDirectory(path);
+  if (endReservation === undefined)
+    throw new BackendLockedError(`backend: ${path} is in use by this process`);
+  try {
+    const pinned = await disk.pin?.(path);
+    const release = async (): Promise<void> => {
+      endReservation();
+      await pinned?.release();
+    };
+    return { path: pinned?.path ?? path, release };
+  } catch (error) {
+    endReservation();
+    throw error;
+  }
 }
 
-function hasRangeMethods(store: Level<Buffer, Buffer>): store is LevelStore {
+function hasRangeMethods(
+  store: Level<Buffer, Buffer>,
+): store is Level<Buffer, Buffer> & RangeMethods {
   return 'approximateSize' in store && 'compactRange' in store;
 }
 

@@ -1,0 +1,322 @@
+import { dirname, resolve, sep } from 'node:path';
+import type { Clock } from '../base/clock.js';
+import { layoutOf } from '../base/layout.js';
+import type { Logger } from '../base/logger.js';
+import type { Disk, DiskFile, OpenMode, OpenOptions, PinnedDirectory } from './disk.js';
+import { type Hold, showPath, type TakeHold } from './holds.js';
+
+/** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
+const READ_CHECK_MS = 100;
+
+export interface HeldDiskOptions {
+  readonly dataDir: string;
+  /** `--wal-dir`, or empty. */
+  readonly walDir: string;
+}
+
+export interface HeldDiskDependencies {
+  readonly disk: Disk;
+  readonly takeHold: TakeHold;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly logger: Pick<Logger, 'warn'>;
+}
+
+/** `name` changes the path's entry in its parent directory; `measure` concerns only the file system. */
+type Use = 'measure' | 'read' | 'write' | 'name';
+
+/** The member's files are no longer where it can reach them. To its callers, they do not exist. */
+class FilesGoneError extends Error {
+  readonly code = 'ENOENT';
+}
+
+/**
+ * The disk of a member. Runbooks put a restored directory in place while the old process still runs, and that process
+ * must neither change it nor read it as its own.
+ *
+ * 1. The *roots* are the data directory, `member` and the WAL's directory. They are held open, and every path within
+ *    them goes through the hold's alias. So a member whose directory was moved goes on in the moved one, and can create
+ *    nothing in one that was deleted.
+ * 2. A root may also stay, and get other content. Three *landmarks* reveal that: the open segment is gone, or `backend`
+ *    or `snap` is another directory. Then the member's files count as deleted. The same holds for a moved root on a
+ *    system without aliases.
+ *
+ * The member's own renames and removals pass through here, and update the holds.
+ */
+export class HeldDisk implements Disk {
+  readonly keepsOpenFiles: boolean;
+  readonly pipes?: NonNullable<Disk['pipes']>;
+  readonly #dependencies: HeldDiskDependencies;
+  readonly #disk: Disk;
+  /** The deepest first. All paths in fields are absolute. */
+  readonly #roots: readonly string[];
+  readonly #landmarkDirectories: readonly string[];
+  readonly #walDirectory: string;
+  #segment: string | undefined;
+  readonly #holds = new Map<string, Hold>();
+  /** Roots that the member itself has set aside. A call that is under way may still use their aliases. */
+  readonly #formerRoots: Hold[] = [];
+  #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
+  #isChecking = false;
+  #hasWarned = false;
+  #runningCalls = 0;
+  #isClosed = false;
+  #released: Promise<unknown> | undefined;
+
+  private constructor({ dataDir, walDir }: HeldDiskOptions, dependencies: HeldDiskDependencies) {
+    const layout = layoutOf(resolve(dataDir), walDir && resolve(walDir));
+    const roots = new Set([resolve(dataDir), layout.memberDirectory, layout.walDirectory]);
+    this.#dependencies = dependencies;
+    this.#disk = dependencies.disk;
+    this.keepsOpenFiles = this.#disk.keepsOpenFiles === true;
+    if (this.#disk.pipes !== undefined) this.pipes = this.#disk.pipes;
+    this.#roots = [...roots].sort((one, other) => other.length - one.length);
+    this.#landmarkDirectories = [layout.backendPath, layout.snapDirectory];
+    this.#walDirectory = layout.walDirectory;
+  }
+
+  /** Holds the directories that exist. The others are held when the member creates them. */
+  static async open(
+    options: HeldDiskOptions,
+    dependencies: HeldDiskDependencies,
+  ): Promise<HeldDisk> {
+    const disk = new HeldDisk(options, dependencies);
+    for (const path of disk.#directories) await disk.#hold(path);
+    return disk;
+  }
+
+  /** Later calls find no files. It does not wait for a call that hangs: that one releases the holds when it ends. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    if (this.#runningCalls > 0) return;
+    const holds = [...this.#holds.values(), ...this.#formerRoots];
+    this.#holds.clear();
+    this.#released ??= Promise.all(holds.map((hold) => hold.release()));
+    await this.#released;
+  }
+
+  async findReplaced(): Promise<string | undefined> {
+    for (const root of this.#roots.toReversed()) {
+      if ((await this.#holds.get(root)?.compare(root)) === 'other') return root;
+    }
+    return await this.#check('write');
+  }
+
+  pin(directory: string): Promise<PinnedDirectory> {
+    return this.#call('write', directory, async (located) => {
+      const hold = await this.#dependencies.takeHold(located);
+      return { path: hold?.alias ?? located, release: async () => await hold?.release() };
+    });
+  }
+
+  open(path: string, mode: OpenMode, options?: OpenOptions): Promise<DiskFile> {
+    return this.#call(mode === 'read' ? 'read' : 'write', path, async (located) => {
+      const file = await this.#disk.open(located, mode, options);
+      if (mode === 'write') await this.#holdIfSegment(resolve(path));
+      return file;
+    });
+  }
+
+  exists(path: string): Promise<boolean> {
+    return this.#call('read', path, (located) => this.#disk.exists(located)).catch(ifGone(false));
+  }
+
+  fileSizeBytes(path: string): Promise<number> {
+    return this.#call('read', path, (located) => this.#disk.fileSizeBytes(located));
+  }
+
+  writtenUnixMs(path: string): Promise<number | undefined> {
+    return this.#call('read', path, (located) => this.#disk.writtenUnixMs(located));
+  }
+
+  freeBytes(path: string): Promise<number> {
+    return this.#call('measure', path, (located) => this.#disk.freeBytes(located));
+  }
+
+  reservedBytes(path: string): Promise<number> {
+    return this.#call('measure', path, async (at) => (await this.#disk.reservedBytes?.(at)) ?? 0);
+  }
+
+  sizeBytes(path: string): Promise<number> {
+    return this.#call('measure', path, async (at) => (await this.#disk.sizeBytes?.(at)) ?? 0);
+  }
+
+  readDirectory(path: string): Promise<string[]> {
+    return this.#call('read', path, (located) => this.#disk.readDirectory(located));
+  }
+
+  isLocked(path: string): Promise<boolean> {
+    return this.#call('read', path, (located) => this.#disk.isLocked(located));
+  }
+
+  syncDirectory(path: string): Promise<void> {
+    return this.#call('read', path, (located) => this.#disk.syncDirectory(located));
+  }
+
+  async makeDirectory(path: string): Promise<void> {
+    const absolute = resolve(path);
+    // A moved root must not come back empty: "mv" would put the restored one into it.
+    if (this.#roots.includes(absolute) && this.#holds.has(absolute)) return;
+    await this.#call('name', path, async (located) => {
+      const isNew = this.#directories.includes(absolute) && !(await this.#disk.exists(located));
+      if (isNew) await this.#releaseWithin(absolute);
+      await this.#disk.makeDirectory(located);
+      if (this.#directories.includes(absolute)) await this.#hold(absolute);
+    });
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#call('name', from, (source) =>
+      this.#locating('name', to, async (target) => {
+        await this.#changingNames([from, to], () => this.#disk.rename(source, target));
+        await this.#holdIfSegment(resolve(to));
+      }),
+    );
+  }
+
+  link(from: string, to: string): Promise<void> {
+    return this.#call('name', to, (target) =>
+      this.#locating('read', from, (source) => this.#disk.link(source, target)),
+    );
+  }
+
+  remove(path: string): Promise<void> {
+    return this.#call('name', path, (located) =>
+      this.#changingNames([path], () => this.#disk.remove(located)),
+    );
+  }
+
+  removeTree(path: string): Promise<void> {
+    return this.#call('name', path, (located) =>
+      this.#changingNames([path], () => this.#disk.removeTree(located)),
+    ).catch(ifGone(undefined));
+  }
+
+  /** Parents come first. */
+  get #directories(): string[] {
+    return [...this.#roots.toReversed(), ...this.#landmarkDirectories];
+  }
+
+  async #call<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
+    const absolute = resolve(path);
+    const isOwn = this.#roots.some((root) => isWithin(absolute, root));
+    if (isOwn && this.#isClosed) throw new FilesGoneError(`the member of ${path} has stopped`);
+    this.#runningCalls++;
+    try {
+      const lost = isOwn && use !== 'measure' ? await this.#check(use) : undefined;
+      if (lost !== undefined) throw goneError(lost);
+      return await this.#locating(use, path, work);
+    } finally {
+      this.#runningCalls--;
+      if (this.#isClosed) await this.close();
+    }
+  }
+
+  async #locating<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
+    const located = this.#locate(resolve(path), use) ?? path;
+    try {
+      return await work(located);
+    } catch (error) {
+      throw showPath(error, located, path);
+    }
+  }
+
+  /** The path through the deepest root that has an alias. */
+  #locate(path: string, use: Use): string | undefined {
+    for (const root of this.#roots) {
+      const alias = this.#holds.get(root)?.alias;
+      if (alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, root)) continue;
+      return alias + path.slice(root === sep ? 0 : root.length);
+    }
+    return undefined;
+  }
+
+  /** Resolves to a path that shows that the member's files are gone. Simultaneous calls share one check. */
+  #check(use: Use): Promise<string | undefined> {
+    const atMs = this.#dependencies.clock.nowMs();
+    const last = this.#lastCheck;
+    if (last && (this.#isChecking || (use === 'read' && atMs - last.atMs < READ_CHECK_MS)))
+      return last.loss;
+    this.#isChecking = true;
+    const checks = [...this.#holds].map(([path, hold]) => this.#lossOf(path, hold));
+    const loss = Promise.all(checks).then((paths) => {
+      this.#isChecking = false;
+      return paths.find((path) => path !== undefined);
+    });
+    this.#lastCheck = { atMs, loss };
+    return loss;
+  }
+
+  async #lossOf(path: string, hold: Hold): Promise<string | undefined> {
+    const isRoot = this.#roots.includes(path);
+    const found = await hold.compare(isRoot ? path : (this.#locate(path, 'name') ?? path));
+    // The member itself may have changed the name meanwhile.
+    if (found === 'same' || this.#holds.get(path) !== hold) return undefined;
+    // A missing store is damage, which the member repairs.
+    if (found === 'missing' && this.#landmarkDirectories.includes(path)) return undefined;
+    if (!this.#hasWarned) {
+      this.#hasWarned = true;
+      this.#dependencies.logger.warn(
+        "another program has moved, deleted or replaced this member's files. The next start will not find " +
+          'what it writes from now on: stop it, or put them back',
+        { path },
+      );
+    }
+    return isRoot && hold.alias !== undefined ? undefined : path;
+  }
+
+  /** Runs a rename or removal of the member's own, and holds what has the names afterwards. */
+  async #changingNames(paths: readonly string[], change: () => Promise<void>): Promise<void> {
+    const changed = paths.map((path) => resolve(path));
+    for (const path of changed) {
+      const found = await this.#holds.get(path)?.compare(this.#locate(path, 'name') ?? path);
+      if (found === 'other') throw goneError(path);
+    }
+    for (const path of changed) await this.#releaseWithin(path);
+    try {
+      await change();
+    } finally {
+      for (const directory of this.#directories) {
+        if (changed.some((path) => isWithin(directory, path))) await this.#hold(directory);
+      }
+    }
+  }
+
+  /** The WAL opens only its newest segment for writing, and names a new one by a rename. */
+  async #holdIfSegment(path: string): Promise<void> {
+    if (dirname(path) !== this.#walDirectory || !path.endsWith('.wal')) return;
+    const former = this.#segment;
+    this.#segment = path;
+    if (former !== undefined && former !== path) await this.#releaseWithin(former);
+    await this.#hold(this.#walDirectory);
+    await this.#hold(path);
+  }
+
+  async #hold(path: string): Promise<void> {
+    if (this.#holds.has(path)) return;
+    const hold = await this.#dependencies.takeHold(this.#locate(path, 'name') ?? path);
+    if (this.#holds.has(path)) await hold?.release();
+    else if (hold !== undefined) this.#holds.set(path, hold);
+  }
+
+  async #releaseWithin(directory: string): Promise<void> {
+    const released = [...this.#holds].filter(([path]) => isWithin(path, directory));
+    for (const [path] of released) this.#holds.delete(path);
+    for (const [path, hold] of released) {
+      if (this.#roots.includes(path)) this.#formerRoots.push(hold);
+      else await hold.release();
+    }
+  }
+}
+
+const isWithin = (path: string, directory: string): boolean =>
+  path === directory || path.startsWith(directory.endsWith(sep) ? directory : directory + sep);
+
+const goneError = (path: string): Error =>
+  new FilesGoneError(`another program has moved, deleted or replaced ${path}`);
+
+const ifGone =
+  <T>(result: T) =>
+  (error: unknown): T => {
+    if (error instanceof FilesGoneError) return result;
+    throw error;
+  };
