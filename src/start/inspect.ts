@@ -33,7 +33,7 @@ import {
 import { votersOf } from './force-new-cluster.js';
 import { checkForceToken, refusalMark, unusedForceToken } from './force-token.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
-import { isUnusedBootstrap, reopenLog } from './raft-log.js';
+import { isUnusedBootstrap, removeForeignMark, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
 
@@ -110,6 +110,7 @@ async function findUnfinished({ options, layout, disk }: Start): Promise<Inspect
 
 async function inspectMember(start: Start): Promise<Inspected> {
   const { layout, disk, progress } = start;
+  await removeForeignMark(start);
   const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
   const mayConvert = etcdDatabase !== undefined && !progress.hasConverted;
   if (mayConvert) {

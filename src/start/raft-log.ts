@@ -17,6 +17,7 @@ import {
   createWal,
   listSegments,
   openWal,
+  removeMarkOfRestored,
   removeWal,
   startingSnapshot,
   type WalDependencies,
@@ -84,6 +85,18 @@ export async function createLog(
     confState: EMPTY_CONF_STATE,
     snapshotIndex: 0,
   };
+}
+
+/**
+ * Up to 0.4.0, a member that still ran wrote its sync mark into a restored directory that had replaced its own. A member
+ * with data writes the timeline file before it votes or takes entries, so without that file the mark protects nothing.
+ */
+export async function removeForeignMark({ layout, disk, logger }: Start): Promise<void> {
+  if (await disk.exists(layout.timelineFile)) return;
+  if (await removeMarkOfRestored(disk, layout.walDirectory))
+    logger.warn('removed the sync mark of another WAL from the restored one', {
+      'wal-dir': layout.walDirectory,
+    });
 }
 
 /** Opens the log for a store that ends at `appliedIndex`. Throws the log's typed errors. */

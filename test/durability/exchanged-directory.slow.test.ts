@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { layoutOf } from '../../src/base/layout.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { SyncMark, syncMarkPath } from '../../src/storage/wal/sync-mark.js';
 import { connect, etcdutl } from '../backup/saved.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -13,7 +14,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { memberOn } from './support/members.js';
-import { refusalOf } from './support/start-outcome.js';
+import { refusalOf, startOutcome } from './support/start-outcome.js';
 
 const NOTICED = "another program has moved, deleted or replaced this member's files";
 const MEGABYTE = 'x'.repeat(1 << 20);
@@ -153,4 +154,24 @@ test('a member that finds damage in its moved store does not repair the restored
   await waitUntil('the end of the member', () => !member.isRunning);
   assert.match(await refusalOf(member), /another program has replaced .*live/);
   assert.deepEqual(contentOf(at('live')), restored);
+});
+
+test('the sync mark that 0.4.0 has written into a restored directory is removed', async (t) => {
+  const dataDir = join(temporaryDirectory(t), 'data');
+  fs.cpSync(RESTORED, dataDir, { recursive: true });
+  fs.writeFileSync(syncMarkPath(layoutOf(dataDir).walDirectory), new SyncMark(3, 4096).encode());
+  const member = await memberOn(t, dataDir);
+  assert.equal(await servedValue(member), 'saved');
+  assert.match(member.output, /removed the sync mark of another WAL/);
+});
+
+test('a member that has run since its restore keeps its sync mark', async (t) => {
+  const dataDir = join(temporaryDirectory(t), 'data');
+  fs.cpSync(RESTORED, dataDir, { recursive: true });
+  const member = await memberOn(t, dataDir);
+  await member.start();
+  await member.kill();
+  // The WAL loses exactly what this start has added.
+  fs.cpSync(layoutOf(RESTORED).walDirectory, layoutOf(dataDir).walDirectory, { recursive: true });
+  assert.match(JSON.stringify(await startOutcome(member)), /the end of the WAL is missing/);
 });

@@ -25,7 +25,7 @@ export {
 } from './errors.js';
 export { readLogReach } from './log-reach.js';
 export type { OpenedWal } from './open.js';
-export { createWal, openWal, removeWal } from './open.js';
+export { createWal, openWal, removeMarkOfRestored, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';
 export { type EntryRange, readEntries } from './read-entries.js';
 export type { LogContent } from './read-log.js';

@@ -1,21 +1,23 @@
 /** Creates a WAL, or opens one for appending. */
 import { dirname, join } from 'node:path';
+import { ProtoReader } from '../../proto/wire.js';
 import { EMPTY_HARD_STATE } from '../../raft/types.js';
 import type { Disk, DiskFile } from '../disk.js';
 import { hasCode, promised } from '../disk.js';
 import { makeDurableDirectory } from '../make-directory.js';
-import { WalDirectoryError, WalTornError } from './errors.js';
+import { WalDirectoryError, WalError, WalTornError } from './errors.js';
+import { RESTORED_TERM } from './log-reach.js';
 import type { LogContent } from './read-log.js';
 import { LogCollector, NO_SNAPSHOT } from './read-log.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
-import type { LogEnd } from './record-reader.js';
+import { type LogEnd, readRecords } from './record-reader.js';
 import { repairWal } from './repair.js';
 import { listSegments, makeSegment, selectSegments, walExists } from './segments.js';
 import { readMarkedRecords, readSyncMark, syncMarkPath } from './sync-mark.js';
 import type { WalDependencies, WalOptions } from './wal.js';
 import { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
 import type { WalSnapshot } from './wal-snapshot.js';
-import { encodeWalSnapshot } from './wal-snapshot.js';
+import { decodeWalSnapshot, encodeWalSnapshot } from './wal-snapshot.js';
 
 /** Errors of syncing a directory that is closed to us or read-only, where we have created nothing. */
 const FOREIGN_DIRECTORY = ['EACCES', 'EPERM', 'EROFS', 'EINVAL'];
@@ -86,6 +88,29 @@ export async function removeWal(disk: Disk, directory: string): Promise<void> {
   await removeSyncMark(disk, directory);
   for (const { path } of (await listSegments(disk, directory)).reverse()) await disk.remove(path);
   await disk.syncDirectory(directory);
+}
+
+/**
+ * Removes a sync mark that lies beyond the end of a WAL which has only what a restore writes. Returns whether there
+ * was one. The caller must know that no member has run on this WAL: otherwise the mark shows a loss.
+ */
+export async function removeMarkOfRestored(disk: Disk, directory: string): Promise<boolean> {
+  const mark = await readSyncMark(disk, directory);
+  if (mark === undefined) return false;
+  const segments = await listSegments(disk, directory);
+  if (segments.length !== 1 || segments[0]?.sequence !== 0) return false;
+  let endsWithRestore = false;
+  const end = await readRecords(disk, segments, (type, data, start, stop) => {
+    endsWithRestore =
+      type === RECORD_SNAPSHOT &&
+      decodeWalSnapshot(new ProtoReader(data, start, stop)).term === RESTORED_TERM;
+  }).catch((error: unknown) => {
+    // Those who open the WAL report or repair that.
+    if (!(error instanceof WalError)) throw error;
+  });
+  if (end === undefined || !endsWithRestore || !mark.isAfter(0, end.offset)) return false;
+  await removeSyncMark(disk, directory);
+  return true;
 }
 
 /** Durably, so that it is never taken for the mark of the next WAL. */
