@@ -171,7 +171,7 @@ export class TlsAcceptor {
     };
     if (leaf === undefined || !this.#options.checksAddress || address === undefined) take();
     else
-      checkAddress(leaf, address, this.#names).then(take, (error) =>
+      checkAddress(leaf, address, this.#names, this.#clock).then(take, (error) =>
         this.#refuse(applicant, error),
       );
   }

@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
+import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { systemNames } from '../../base/system-names.js';
 import { TlsError } from './errors.js';
@@ -61,6 +62,7 @@ export async function checkAddress(
   leaf: X509Certificate,
   remoteAddress: string,
   names: NameService,
+  clock: Pick<Clock, 'setTimeout'>,
 ): Promise<void> {
   const { dnsNames, ipAddresses } = certificateNames(leaf);
   if (ipAddresses.length > 0) {
@@ -71,7 +73,7 @@ export async function checkAddress(
     }
   }
   if (dnsNames.length === 0) return;
-  const failure = await hasNoName(remoteAddress, dnsNames, names);
+  const failure = await hasNoName(questionsAbout(remoteAddress, dnsNames, names), clock);
   if (failure === undefined) return;
   const list = dnsNames.map((name) => JSON.stringify(name)).join(' ');
   const cause = failure === '' ? '' : ` (${failure})`;
@@ -80,32 +82,58 @@ export async function checkAddress(
   );
 }
 
-/**
- * Undefined if one of the names belongs to the address. Otherwise the reason why none was found, '' if there
- * is no specific one.
- */
-async function hasNoName(
+/** Resolves to whether DNS confirms that one of the names belongs to the address. */
+type Question = () => Promise<boolean>;
+
+function questionsAbout(
   address: string,
   dnsNames: readonly string[],
   names: NameService,
+): Question[] {
+  const isListed = (found: string): boolean => {
+    const name = found.replace(/\.$/, '');
+    return dnsNames.some((dnsName) =>
+      dnsName.startsWith('*.') ? name.endsWith(dnsName.slice(1)) : name === dnsName,
+    );
+  };
+  return [
+    async () => (await names.reverse(address)).some(isListed),
+    ...dnsNames.map((dnsName) => async () => (await names.lookup(dnsName)).includes(address)),
+  ];
+}
+
+/** How long a question is asked alone. A member gives up long before a name server's time is over. */
+const HEAD_START_MS = 100;
+
+/**
+ * Undefined as soon as one question is confirmed. Otherwise the reason why none was, '' if there is no specific one.
+ * That is the failure that came last, so a timeout is never hidden.
+ */
+function hasNoName(
+  questions: readonly Question[],
+  clock: Pick<Clock, 'setTimeout'>,
 ): Promise<string | undefined> {
-  let failure = '';
-  try {
-    for (const found of await names.reverse(address)) {
-      const name = found.replace(/\.$/, '');
-      const matches = (dnsName: string): boolean =>
-        dnsName.startsWith('*.') ? name.endsWith(dnsName.slice(1)) : name === dnsName;
-      if (dnsNames.some(matches)) return undefined;
-    }
-  } catch (error) {
-    failure = errorText(error);
-  }
-  for (const dnsName of dnsNames) {
-    try {
-      if ((await names.lookup(dnsName)).includes(address)) return undefined;
-    } catch (error) {
-      failure = errorText(error);
-    }
-  }
-  return failure;
+  return new Promise((resolve) => {
+    const unasked = [...questions];
+    let unanswered = questions.length;
+    let failure = '';
+    let cancelTimer = (): void => {};
+    const answered = (isConfirmed: boolean): void => {
+      if (isConfirmed) {
+        unasked.length = 0;
+        resolve(undefined);
+      } else if (--unanswered === 0) resolve(failure);
+      askNext();
+    };
+    const askNext = (): void => {
+      cancelTimer();
+      const question = unasked.shift();
+      if (unasked.length > 0) cancelTimer = clock.setTimeout(askNext, HEAD_START_MS);
+      question?.().then(answered, (error: unknown) => {
+        failure = errorText(error);
+        answered(false);
+      });
+    };
+    askNext();
+  });
 }
