@@ -53,7 +53,7 @@ export class NodePeerConnector implements PeerConnector {
   /** `localAddress` is the source address of this machine's connections. */
   constructor(tls: PeerTls = () => ({}), localAddress?: string, logger = silentLogger) {
     const clock = systemClock;
-    const { resolve } = new NameLookup({ clock, resolve: resolveAll });
+    const { resolve } = new NameLookup({ clock, logger, resolve: resolveAll });
     this.#tls = tls;
     this.#dialer = new PeerDialer(localAddress, {
       clock,
