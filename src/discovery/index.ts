@@ -1,9 +1,8 @@
-import { getServers } from 'node:dns/promises';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
-import { systemNames } from '../base/system-names.js';
+import { nameServers, systemNames } from '../base/system-names.js';
 import {
   type Config,
   formatInitialCluster,
@@ -46,8 +45,8 @@ const LOOKUP_FAILURES: Readonly<Record<string, string>> = {
 function failLookup(name: string, error: NodeJS.ErrnoException): never {
   const reason = LOOKUP_FAILURES[error.code ?? ''];
   if (reason === undefined) throw error;
-  const [server = 'an unknown server'] = getServers();
-  // getServers() includes the port only if it is not the default one.
+  const [server = 'an unknown server'] = nameServers();
+  // Node includes the port only if it is not the default one.
   const hasPort = /^(\d+\.\d+\.\d+\.\d+|\[.*\]):\d+$/.test(server);
   const address = hasPort ? server : `${server.includes(':') ? `[${server}]` : server}:53`;
   throw new Error(`lookup ${name} on ${address}: ${reason}`, { cause: error });

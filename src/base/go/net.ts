@@ -1,8 +1,9 @@
 /** TCP with the defaults of Go's package `net`. Every socket that is opened or accepted gets them from here. */
-import dns, { type LookupAddress } from 'node:dns';
+import type { LookupAddress } from 'node:dns';
 import { setMaxListeners } from 'node:events';
 import { connect, isIP, type LookupFunction, Socket } from 'node:net';
 import { type Clock, systemClock } from '../clock.js';
+import { systemNames } from '../system-names.js';
 
 /** Newer releases of Node.js also take the interval and the number of probes. */
 export const CAN_SPACE_PROBES = Socket.prototype.setKeepAlive.length >= 4;
@@ -26,16 +27,17 @@ export function probeWhenIdle(socket: Socket): void {
 export type Resolve = (name: string, family: number) => Promise<readonly LookupAddress[]>;
 
 /** Node's sockets would ask with AI_ADDRCONFIG, which hides even 127.0.0.1 if the network has only IPv6. */
-export const resolveAll: Resolve = (name, family) =>
-  new Promise((resolve, reject) => {
-    dns.lookup(name, { family, all: true }, (error, found) =>
-      error ? reject(error) : resolve(found),
-    );
-  });
+export const resolveAll: Resolve = async (name, family) =>
+  (await systemNames.lookup(name, family)).map((address) => ({ address, family: isIP(address) }));
 
 /** The same for the option `lookup`, where a socket is not opened by {@link dial}. */
-export const lookupAll: LookupFunction = (name, options, callback) =>
-  dns.lookup(name, { ...options, hints: 0 }, callback);
+export const lookupAll: LookupFunction = (name, { family, all }, callback) => {
+  resolveAll(name, typeof family === 'number' ? family : 0).then(
+    (found) =>
+      all ? callback(null, [...found]) : callback(null, found[0]?.address ?? '', found[0]?.family),
+    (error: NodeJS.ErrnoException) => callback(error, ''),
+  );
+};
 
 export interface TcpTarget {
   readonly host: string;
