@@ -79,4 +79,5 @@ export {
   type StateOffer,
   type StateRequest,
 } from './state-transfer.js';
+export { isRefusal } from './stream-reader.js';
 export { type PeerStatistics, PeerTransport } from './transport.js';

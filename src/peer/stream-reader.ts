@@ -269,7 +269,7 @@ export class StreamReader {
  * Whether the machine can be reached but nobody listens on the port. For a Unix socket, the file may also be
  * missing.
  */
-function isRefusal(failure: unknown): boolean {
+export function isRefusal(failure: unknown): boolean {
   const code = failure instanceof Error && 'code' in failure ? failure.code : undefined;
   return code === 'ECONNREFUSED' || code === 'ENOENT';
 }

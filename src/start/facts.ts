@@ -25,10 +25,12 @@ export interface BlankDirectory {
 }
 
 /**
- * - `overtaken`: the others had writes that this member lacks, so these settings never act.
- * - `beside-quorum`: they had none yet, but may have taken some since.
+ * What an earlier refusal asks of a later start with the same settings:
+ * - `beside-quorum`: the others had no newer writes yet. They get time to answer.
+ * - `behind`: they had. They get that time, too, and their machines must show that they are gone.
+ * - `overtaken`: these settings never act.
  */
-export const FORCE_REFUSALS = ['overtaken', 'beside-quorum'] as const;
+export const FORCE_REFUSALS = ['beside-quorum', 'behind', 'overtaken'] as const;
 export type ForceRefusal = (typeof FORCE_REFUSALS)[number];
 
 export interface WholeDirectory {
@@ -50,6 +52,8 @@ export interface WholeDirectory {
   readonly forceOnce: 'none' | 'current' | 'outdated';
   /** Set if an earlier start has refused the same settings to force. */
   readonly forceRefusal?: ForceRefusal | undefined;
+  /** It has already run with the present `--force-new-cluster`, so nobody has set that for this start. */
+  readonly isForceLeftOver?: boolean;
   readonly address?: ChangedAddress | undefined;
 }
 
@@ -158,6 +162,8 @@ export interface PeerFacts extends InitialMember {
   readonly hasTakenOver?: boolean;
   /** It has committed a request that this member lacks. */
   readonly isAhead?: boolean;
+  /** Its machine neither answers nor refuses the connection, so the member may be running. */
+  readonly isUnreachable?: boolean;
   /** It does not campaign, because it lacks committed entries. */
   readonly isHeldBack?: boolean;
   /** It has no data, and `--initial-cluster-state=existing`. */
@@ -189,6 +195,8 @@ export interface Surroundings {
   readonly clusterWithout: '' | 'as-new' | 'older';
   /** Since this start began, all other members have reported that they never had a leader. */
   readonly hasSeenBootstrap: boolean;
+  /** For a forced start: how many surveys in a row have found no voter unreachable. */
+  readonly reachableSurveys?: number;
   /** This directory is a copy: its member is running at another address. */
   readonly isCopy?: boolean;
   /** It has not moved: its old and new URLs lead to the same address. */

@@ -198,6 +198,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       outdatedBy: exclusion || undefined,
       forceToken: unusedForceToken(options, log.storage, state.store.revision),
       forceRefusal: FORCE_REFUSALS.find((refusal) => refusalMark(refusal, options) === refused),
+      isForceLeftOver: start.flags.isForced && (await disk.exists(layout.forceUsedMark)),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:

@@ -134,6 +134,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     for (const path of [layout.initialRestore, layout.scratchDirectory]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
+    await recordForceFlag(start);
     if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);
     const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapDirectory, disk), log, {
       disk,
@@ -162,6 +163,13 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     await log.wal.close().catch(() => {});
     throw error;
   }
+}
+
+/** Lets a later start tell a forgotten `--force-new-cluster` from one that was just set. */
+async function recordForceFlag({ flags, layout, disk }: Start): Promise<void> {
+  if (flags.isForced === (await disk.exists(layout.forceUsedMark))) return;
+  if (flags.isForced) await writeSmallFile(disk, layout.forceUsedMark, '');
+  else await disk.removeTree(layout.forceUsedMark);
 }
 
 /**

@@ -292,8 +292,8 @@ function planMove(
 function planWithData(
   directory: WholeDirectory,
   flags: StartFlags,
-  { peers }: Surroundings,
-  { waits }: Readonly<StartProgress>,
+  surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
 ): StartPlan {
   if (!isAskedToForce(directory, flags)) {
     const remark =
@@ -301,6 +301,7 @@ function planWithData(
     const reason = `this member has data${directory.forceOnce === 'outdated' ? remark : ''}`;
     return { kind: 'restart', reason };
   }
+  const { peers } = surroundings;
   // Voters that wait for the entries of a learner are no quorum, since it cannot lead.
   const alive = peers.filter(
     ({ stage, isHeldBack }) => stage !== 'silent' && (directory.isVoter || !isHeldBack),
@@ -309,36 +310,62 @@ function planWithData(
   const count = `${alive} of the ${peers.length} other members answer with this cluster's data`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
-    if (directory.forceRefusal === 'beside-quorum' && waits < WAITS_BEFORE_FORCE) {
-      return waitForMembers(
-        'the same setting to force was refused at an earlier start, so the others get half a minute to answer',
-      );
-    }
-    if (directory.forceRefusal !== 'overtaken')
-      return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
-    const instead = `If the others are lost for good, set --force-new-cluster-once=${directory.forceToken}`;
-    const reason = `this member is not forced, because its cluster had gone on at an earlier start with the same setting. ${instead}`;
-    return { kind: 'restart', reason, isAlarming: true };
+    return (
+      planAfterRefusal(directory, flags, surroundings, progress) ?? {
+        kind: 'force',
+        reason: `a new cluster is forced, and ${count}`,
+      }
+    );
   }
-  const isOvertaken =
-    directory.forceRefusal === 'overtaken' || peers.some(({ isAhead }) => isAhead);
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;
-  if (flags.isForced) {
-    const refusal = refuse(
-      `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
-        'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
-    );
-    return { ...refusal, forceRefusal: isOvertaken || successor ? 'overtaken' : 'beside-quorum' };
+  const { forceRefusal: earlier = 'beside-quorum', isForceLeftOver } = directory;
+  const isBehind = earlier !== 'beside-quorum' || peers.some(({ isAhead }) => isAhead);
+  if (!flags.isForced) {
+    // A token is for one loss of the quorum and may stay set, so it must not keep the member out.
+    const reason = `${lives}: --force-new-cluster-once has no effect`;
+    return {
+      kind: 'restart',
+      reason,
+      isAlarming: true,
+      ...(isBehind && { forceRefusal: 'overtaken' }),
+    };
   }
-  const reason = `${lives}: --force-new-cluster-once has no effect`;
-  return {
-    kind: 'restart',
-    reason,
-    isAlarming: true,
-    ...(isOvertaken && { forceRefusal: 'overtaken' }),
-  };
+  const refusal = refuse(
+    `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
+      'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
+  );
+  if (successor || earlier === 'overtaken' || (isBehind && isForceLeftOver))
+    return { ...refusal, forceRefusal: 'overtaken' };
+  return { ...refusal, forceRefusal: isBehind ? 'behind' : 'beside-quorum' };
+}
+
+/**
+ * No quorum answers, but one did at an earlier start with the same settings, and may only be
+ * rebooting. Undefined if nothing stands against the forced start.
+ */
+function planAfterRefusal(
+  { forceRefusal, forceToken }: WholeDirectory,
+  { isForced }: StartFlags,
+  { peers, reachableSurveys = 0 }: Surroundings,
+  { waits }: Readonly<StartProgress>,
+): StartPlan | undefined {
+  if (forceRefusal === undefined) return undefined;
+  const instead = `If the others are lost for good, set --force-new-cluster-once=${forceToken}`;
+  const reason = `this member is not forced, because its cluster had gone on at an earlier start with the same setting`;
+  if (forceRefusal === 'overtaken' && !isForced)
+    return { kind: 'restart', reason: `${reason}. ${instead}`, isAlarming: true };
+  const waysOn = `To go on with the others, remove --force-new-cluster. ${instead}`;
+  if (forceRefusal === 'overtaken') return waitForMembers(`${reason}. ${waysOn}`);
+  const unreachable = peers.filter(({ isUnreachable }) => isUnreachable).map(({ name }) => name);
+  if (forceRefusal === 'behind' && unreachable.length > 0)
+    return waitForMembers(`${reason}, and ${unreachable.join(', ')} may still run. ${waysOn}`);
+  const waited = forceRefusal === 'behind' ? reachableSurveys - 1 : waits;
+  if (waited >= WAITS_BEFORE_FORCE) return undefined;
+  return waitForMembers(
+    'the same setting to force was refused at an earlier start, so the others get half a minute to answer',
+  );
 }
 
 /** Tries the sources of a repair, the cheapest first. */

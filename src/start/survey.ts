@@ -1,4 +1,5 @@
 import { descendsFrom } from '../base/timeline.js';
+import { isRefusal } from '../peer/index.js';
 import type { InitialMember } from '../server/options.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { ClusterSearch } from './cluster-search.js';
@@ -23,6 +24,7 @@ export class Survey {
   readonly #start: Start;
   readonly #search: ClusterSearch;
   #known = NOTHING;
+  #reachableSurveys = 0;
 
   constructor(directory: Inspected, start: Start) {
     this.#directory = directory;
@@ -61,7 +63,9 @@ export class Survey {
       isElsewhere && askForOriginal(directory, start),
       isElsewhere && checkInPlace(address, start),
     ]);
-    return { ...NOTHING, peers, isCopy, isInPlace };
+    const isAnyUnreachable = peers.some(({ isUnreachable }) => isUnreachable);
+    this.#reachableSurveys = isAnyUnreachable ? 0 : this.#reachableSurveys + 1;
+    return { ...NOTHING, peers, isCopy, isInPlace, reachableSurveys: this.#reachableSurveys };
   }
 
   async #askAboutMove(directory: Inspected & { kind: 'whole' }): Promise<Surroundings> {
@@ -105,9 +109,15 @@ export class Survey {
     data: Inspected & { kind: 'whole' },
   ): Promise<PeerFacts[]> {
     const { queries, options } = this.#start;
+    const unreachable = new Set<InitialMember>();
     const answers = await Promise.all(
-      voters.map(({ peerUrls }) =>
-        Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
+      voters.map((voter) =>
+        Promise.any(voter.peerUrls.map((url) => identify(url, data, queries))).catch(
+          ({ errors }: AggregateError) => {
+            if (!errors.every(isRefusal)) unreachable.add(voter);
+            return undefined;
+          },
+        ),
       ),
     );
     const own = timelineOf(data);
@@ -138,6 +148,7 @@ export class Survey {
         origin: '',
         problem: '',
         isAhead: isRestore || (isAlive && lacksEntry(data, request)),
+        isUnreachable: unreachable.has(voter),
         isHeldBack: answer?.standing.history?.isHeldBack === true,
         hasTakenOver: isRestore || (hasLeader && isRemovedBy(answer, data)),
       };

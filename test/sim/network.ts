@@ -179,10 +179,11 @@ export class ProcessNetwork implements PeerNetwork {
     return {
       exchange: ({ url, method, path, headers }, { idleMs, totalMs = idleMs }, body) =>
         new Promise<Answer>((resolve, reject) => {
-          const end = (answer?: Answer): void => {
+          const end = (answer?: Answer, code?: string): void => {
             open.delete(end);
             cancel();
-            if (answer === undefined) reject(new PeerRequestError('no answer'));
+            if (answer === undefined)
+              reject(Object.assign(new PeerRequestError('no answer'), { code }));
             else resolve(answer);
           };
           const cancel = clock.setTimeout(end, totalMs);
@@ -203,11 +204,15 @@ export class ProcessNetwork implements PeerNetwork {
     };
   }
 
-  #deliver(host: string, request: HttpRequest, end: (answer?: Answer) => void): void {
+  #deliver(
+    host: string,
+    request: HttpRequest,
+    end: (answer?: Answer, code?: string) => void,
+  ): void {
     const network = this.#network;
     const asked = network.reach(this.#host, host);
     if (asked === undefined || asked.life.isHeld) {
-      if (network.refuses(this.#host, host)) end();
+      if (network.refuses(this.#host, host)) end(undefined, 'ECONNREFUSED');
     } else if (asked.handler === undefined) {
       asked.waiting.push(() => this.#life.later(0, () => this.#deliver(host, request, end)));
     } else {

@@ -149,6 +149,38 @@ test('a member with data', () => {
   );
 });
 
+test('a start with settings to force that were refused before', () => {
+  check(
+    {
+      refusal: 'beside-quorum behind overtaken',
+      forced: EITHER,
+      others: 'running refusing unreachable',
+      waits: '0 6 7',
+    },
+    `others=running forced=yes           → refuse
+     others=running                      → restart
+     refusal=overtaken forced=no         → restart
+     refusal=overtaken                   → wait
+     refusal=behind others=unreachable   → wait
+     waits=7                             → force
+                                         → wait`,
+    ({ refusal, forced, others, waits }) => {
+      const isUnreachable = others === 'unreachable';
+      const [other] = peer('a', others === 'running' ? 'running' : 'silent', 'log') as [PeerFacts];
+      const reachableSurveys = isUnreachable ? 0 : Number(waits) + 1;
+      const forceOnce = forced === 'yes' ? 'none' : 'current';
+      return plan(
+        { kind: 'whole', forceOnce, hasCluster: true, isVoter: true, forceRefusal: refusal },
+        {
+          flags: { isForced: forced === 'yes' },
+          around: { peers: [{ ...other, isUnreachable }], reachableSurveys },
+          progress: { waits: Number(waits) },
+        },
+      );
+    },
+  );
+});
+
 test('a member that its cluster has left behind', () => {
   check(
     { mark: '- removed outdated', flag: 'none current', successor: EITHER },

@@ -184,35 +184,33 @@ test('a member of the first restore stays out of a second one that has begun wit
   assert.deepEqual(await cluster.keysAt(a), ['kept']);
 });
 
-for (const flag of ['forceNewCluster', 'forceNewClusterOnce'] as const) {
-  test(`${flag} that was refused does not act after a power failure, but the printed token does`, async () => {
-    const cluster = await serving();
-    const { a, b, c } = cluster;
-    await cluster.run(1000);
-    a.configure({ [flag]: flag === 'forceNewCluster' || a.server?.logEnd.occasion });
-    await cluster.settle(a.stop());
-    await cluster.run(5000);
-    await cluster.put('new', b);
-    cluster.network.loses = ({ to }) => to === a.server?.memberId;
-    await assertStayOut(cluster, a);
-    for (const machine of cluster.machines) machine.losePower();
-    cluster.network.healAll();
-    await assertStayOut(cluster, a);
-    const [, token] =
-      /set --force-new-cluster-once=(\S+)/.exec(cluster.log.join('\n')) ?? assert.fail();
-    assert.equal(token, a.server?.logEnd.occasion);
-    const older = a.disk.copy();
-    await start(cluster, a, b, c);
-    assert.deepEqual(await cluster.keysAt(a), ['kept', 'new']);
+test('a force token that was refused does not act after a power failure, but the printed one does', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  a.configure({ forceNewClusterOnce: a.server?.logEnd.occasion });
+  await cluster.settle(a.stop());
+  await cluster.run(5000);
+  await cluster.put('new', b);
+  cluster.network.loses = ({ to }) => to === a.server?.memberId;
+  await assertStayOut(cluster, a);
+  for (const machine of cluster.machines) machine.losePower();
+  cluster.network.healAll();
+  await assertStayOut(cluster, a);
+  const [, token] =
+    /set --force-new-cluster-once=(\S+)/.exec(cluster.log.join('\n')) ?? assert.fail();
+  assert.equal(token, a.server?.logEnd.occasion);
+  const older = a.disk.copy();
+  await start(cluster, a, b, c);
+  assert.deepEqual(await cluster.keysAt(a), ['kept', 'new']);
 
-    cluster.isSplit = true;
-    for (const machine of cluster.machines) machine.kill();
-    a.disk = older;
-    a.configure({ forceNewClusterOnce: token });
-    await start(cluster, a);
-    assert.deepEqual(await cluster.keysAt(a), ['kept']);
-  });
-}
+  cluster.isSplit = true;
+  for (const machine of cluster.machines) machine.kill();
+  a.disk = older;
+  a.configure({ forceNewClusterOnce: token });
+  await start(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), ['kept']);
+});
 
 test('a learner that is ahead of its only voter is named, and can be forced', async () => {
   const cluster = await serving({ names: ['a', 'b'] });
