@@ -14,10 +14,10 @@ export interface Standing {
    * - `blank`: it has no data.
    * - `prepared`: it has no data, and is ready to bootstrap from the initial state `origin`.
    * - `founded`: its data begins with `origin`, and it knows of no leader yet.
-   * - `running`: it knows that the cluster has had a leader.
+   * - `running`: it knows that the cluster has had a leader, or has joined it.
    */
   readonly stage: (typeof STAGES)[number];
-  /** Identifies the initial state of the cluster; '' if `blank` or `running`. */
+  /** Identifies the initial state of the cluster; '' if `blank`, or if `running` with entries. */
   readonly origin: string;
   /** Its `--cluster-size`, if that differs from its `--initial-cluster`. */
   readonly size?: number | undefined;

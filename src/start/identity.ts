@@ -25,7 +25,7 @@ export const DEFAULT_TOKEN = 'etcd-cluster';
 export interface Identified {
   /**
    * - `same`: it is on this timeline. With an etcd, only the cluster id is compared.
-   * - `no-data`: it has this cluster's id, but neither data nor a leader so far.
+   * - `no-data`: it has this cluster's id, but no data so far, and so no other past.
    */
   readonly relation: 'same' | 'no-data' | 'other-timeline' | 'other-cluster';
   /** It may catch up from this member, but must not lead it or get its vote: it lacks this member's id. */
@@ -187,12 +187,13 @@ function introduce(data: OwnData) {
 }
 
 /**
- * An initial member that has lost its disk answers with the right cluster id, but proves nothing.
+ * A member that bootstraps or joins answers with the right cluster id, but proves nothing. Up to
+ * 0.4.0, one that joins reports no origin, and only its lack of committed entries shows it.
  */
-function hasNoData({ stage, origin, move }: Standing): boolean {
-  return (
-    stage === 'blank' || stage === 'prepared' || (origin === EMPTY_ORIGIN && !move?.isUnderWay)
-  );
+function hasNoData({ stage, origin, move, history, landmarks }: Standing): boolean {
+  if (stage === 'blank' || stage === 'prepared') return true;
+  const isEmpty = origin === EMPTY_ORIGIN || (history !== undefined && landmarks?.length === 0);
+  return isEmpty && !move?.isUnderWay;
 }
 
 /**

@@ -180,6 +180,9 @@ export const hasHadLeader = ({ storage }: RaftLog): boolean =>
 
 export function standingOf(log: RaftLog, options: InitialClusterOptions): Standing {
   const { clusterId, origin } = log;
+  // It has joined a cluster, and has got nothing from it yet.
+  if (origin === '' && log.storage.lastIndex() === 0)
+    return { clusterId, stage: 'running', origin: EMPTY_ORIGIN };
   if (hasHadLeader(log) || origin === '') return { clusterId, stage: 'running', origin: '' };
   return { clusterId, stage: 'founded', origin, size: changedSizeOf(options) };
 }
