@@ -236,6 +236,15 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
   return joinAdvice('replace', options, `${setAside(options, situation)} && `);
 }
 
+/** Advice for initial members that were restored from different snapshots. */
+export function oneSnapshotAdvice(options: ServerOptions, unixMs: number): string {
+  const source = `snapshot restore FILE ${RAISE_REVISIONS}`;
+  return (
+    'if no leader is elected, stop all members, copy the snapshot with the highest revision to each as FILE, ' +
+    `and on each run what its log prints: ${restoreLine(source, options, { hasLog: true, unixMs })}`
+  );
+}
+
 /** Advice for a member that knows of its removal only from others, as after their forced start. */
 export const keepRemovedAdvice = ({ dataDir }: AdviceOptions): string =>
   'to keep the data of this side, once the members that have removed it ' +

@@ -11,6 +11,7 @@ import { rememberCluster } from './known-cluster.js';
 import { type OpenedMember, openMemberData } from './open-member.js';
 import { ASK_INTERVAL_MS, PeerTimelines } from './peer-timelines.js';
 import { hasHadLeader } from './raft-log.js';
+import { RestoreWarnings } from './restore-warnings.js';
 import { StandingAnswers } from './standing-answers.js';
 import { StopReasons } from './stop-reasons.js';
 import { TimelineGuard } from './timeline-guard.js';
@@ -59,10 +60,13 @@ export class GuardedServer extends KvorumServer {
     const { scope, logger, queries, publisher } = this;
     const { driver, peers, diskLog } = this.raft;
     const own = { log: data.log, state: data.state, diskLog };
+    const warnings = new RestoreWarnings(options, own, { scope, logger });
+    void publisher.published.then(() => warnings.caughtUp());
     const known = new PeerTimelines(own, options.electionTicks * options.tickMs, {
       ...{ scope, logger, queries, peers },
       answered(peer, answer, asked) {
         guard.answered(peer, answer);
+        warnings.answered(peer, answer);
         stops.checkRemoval(peer, answer, asked);
       },
     });

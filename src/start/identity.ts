@@ -17,7 +17,7 @@ import {
   readLandmark,
   shareRequest,
 } from './landmarks.js';
-import { timelineOf, timelineReport } from './own-timeline.js';
+import { isJustRestored, timelineOf, timelineReport } from './own-timeline.js';
 import { hasHadLeader } from './raft-log.js';
 
 export const DEFAULT_TOKEN = 'etcd-cluster';
@@ -32,6 +32,8 @@ export interface Identified {
   readonly lacksId?: boolean;
   /** Both logs have the same request. Otherwise `same` means only that nothing contradicts it. */
   readonly isProven?: boolean;
+  /** This member is just restored, and has served in the other's log before that. */
+  readonly hasServedThere?: boolean;
   readonly standing: Standing;
 }
 
@@ -73,7 +75,20 @@ export async function identify(
   const kinship = compare(position, standing);
   if (kinship === 'other') return { relation: 'other-timeline', standing };
   const isProven = shareRequest(position.landmarks, asked);
-  return { relation: 'same', lacksId: kinship === 'behind', isProven, standing };
+  const hasServedThere = isJustRestored(data) && (await checkServed(url, standing, data, queries));
+  return { relation: 'same', lacksId: kinship === 'behind', isProven, hasServedThere, standing };
+}
+
+/** The standing can only rule it out: an etcd has none, and a member that loads its keys reports no index. */
+async function checkServed(
+  url: string,
+  { stage, history }: Standing,
+  { log }: OwnData,
+  queries: Pick<ClusterQueries, 'members'>,
+): Promise<boolean> {
+  if (stage !== 'running' || history?.askerUnusedIndex) return false;
+  const listed = await queries.members(url).catch(() => undefined);
+  return Boolean(listed?.members.find(({ id }) => id === log.memberId)?.clientUrls.length);
 }
 
 /** This member's side of a comparison. */

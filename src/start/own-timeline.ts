@@ -2,6 +2,7 @@
 import { crc32c } from '../base/crc32c.js';
 import { forkOf, type Timeline } from '../base/timeline.js';
 import type { Standing } from '../peer/index.js';
+import { BOOTSTRAP_TERM } from '../recovery/directory/initial-wal.js';
 import { RESTORE_KEY } from '../server/state/state.js';
 import { timelineOfEntry } from '../server/state/timeline-entry.js';
 import { Bucket } from '../storage/backend/index.js';
@@ -12,6 +13,10 @@ import { jumpToTerm, restoredTerm } from './term-jump.js';
 /** A member without data has no timeline yet, so it accepts any. */
 export const hasData = ({ log, state }: OwnData): boolean =>
   hasHadLeader(log) || state.cluster.restoredRevision > 0;
+
+/** Its data is restored, and it has applied nothing since. So it has not published itself (`publisher.ts`). */
+export const isJustRestored = ({ state }: OwnData): boolean =>
+  state.cluster.restoredRevision > 0 && state.backend.consistentTerm === BOOTSTRAP_TERM;
 
 /** The records in the entries after `index`, up to `last`. */
 function recordsAfter({ log: { storage } }: OwnData, index: number, last: number): Timeline[] {

@@ -1,12 +1,12 @@
 /** Restores that leave out a machine, or a step of the manual. In virtual time. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import test, { type TestContext } from 'node:test';
 import { ClusterQueries } from '../../src/peer/index.js';
 import { SimClient } from '../sim/client.js';
 import { restoreOn, saveSnapshot } from '../sim/deployments/snapshots.js';
 import type { SimMachine } from '../sim/member.js';
 import type { SimCluster } from './sim-cluster.js';
-import { restore, SAVE_MS, serving } from './steps.js';
+import { LONG_LOG, restore, SAVE_MS, SHORT_LOG, serving, start, writeMany } from './steps.js';
 
 const snapshotOf = (cluster: SimCluster): Promise<Buffer> =>
   cluster.settle(saveSnapshot(new SimClient(cluster.a, cluster.scheduler)));
@@ -107,3 +107,116 @@ test('so do members of 0.4.0, which do not say that they are empty', async (cont
   await supervise(cluster, ...cluster.machines);
   assert.deepEqual(await cluster.keysAt(cluster.c), ['kept']);
 });
+
+/** Each machine has a snapshot with one key more than the one before. */
+async function withOwnSnapshots(): Promise<[SimCluster, Buffer, Buffer, Buffer]> {
+  const cluster = await serving();
+  const next = (key: string) => cluster.put(key).then(() => snapshotOf(cluster));
+  return [cluster, await next('1'), await next('2'), await next('3')];
+}
+
+test('members with different snapshots elect nobody, and each says so once for each other', async () => {
+  const [cluster, first, second, third] = await withOwnSnapshots();
+  const { a, b, c } = cluster;
+  // One after the other, so each meets the next one on its old data first.
+  for (const [machine, snapshot] of [
+    [a, first],
+    [b, second],
+    [c, third],
+  ] as const) {
+    await restoreFrom(cluster, snapshot, machine);
+    machine.start();
+    await cluster.run(10_000);
+  }
+  assert.ok(cluster.machines.every(({ server, service }) => server && !service));
+  assert.deepEqual(whoLogs(cluster, /different snapshots/), [...'aabbcc']);
+  await restoreFrom(cluster, third, a, b);
+  await start(cluster, a, b, c);
+  assert.deepEqual(await cluster.keysAt(a), ['1', '2', '3', 'kept']);
+});
+
+test('a member that starts late with another snapshot says so, and the others serve', async () => {
+  const [cluster, first, second] = await withOwnSnapshots();
+  const { a, b, c } = cluster;
+  await restoreFrom(cluster, first, a, b);
+  await restoreFrom(cluster, second, c);
+  await start(cluster, a, b);
+  c.start();
+  await cluster.run(10_000);
+  assert.deepEqual(whoLogs(cluster, /different snapshots/), [...'cc']);
+  assert.deepEqual(await cluster.keysAt(a), ['1', 'kept']);
+});
+
+/** A cluster that has been restored from the snapshot, and serves. */
+async function restoredOnce(server = {}): Promise<[SimCluster, Buffer]> {
+  const cluster = await serving({ server });
+  const snapshot = await snapshotOf(cluster);
+  await restoreFrom(cluster, snapshot, ...cluster.machines);
+  await start(cluster, ...cluster.machines);
+  return [cluster, snapshot];
+}
+
+/** Restores the leader, because a follower would end when its leader counts on its entries. */
+async function restoreAgain(cluster: SimCluster, snapshot: Buffer, machine: SimMachine) {
+  await cluster.settle(machine.server?.leadership.takeOver() ?? assert.fail());
+  await restoreFrom(cluster, snapshot, machine);
+  await start(cluster, machine);
+}
+
+for (const [logs, server] of Object.entries({ long: LONG_LOG, short: SHORT_LOG })) {
+  test(`each member of a second rolling restore warns that it is undone; ${logs} logs`, async () => {
+    const [cluster, snapshot] = await restoredOnce(server);
+    await writeMany(cluster, 'accident');
+    for (const machine of cluster.machines) await restoreAgain(cluster, snapshot, machine);
+    assert.equal((await cluster.keysAt(cluster.a)).length, 31);
+    for (const machine of cluster.machines) machine.kill();
+    await start(cluster, ...cluster.machines);
+    assert.deepEqual(whoLogs(cluster, /the restore is undone/), [...'abc']);
+  });
+}
+
+test('so do two members that are restored again while the third runs on', async () => {
+  const [cluster, snapshot] = await restoredOnce();
+  const { a, b } = cluster;
+  await cluster.put('accident');
+  await cluster.run(1000);
+  await restoreFrom(cluster, snapshot, a, b);
+  await cluster.run(5000);
+  await start(cluster, a, b);
+  assert.deepEqual(await cluster.keysAt(a), ['accident', 'kept']);
+  assert.deepEqual(whoLogs(cluster, /the restore is undone/), [...'ab']);
+});
+
+function answerAsEtcd(context: TestContext): void {
+  context.mock.method(ClusterQueries.prototype, 'standing', async () => undefined);
+}
+
+test('so does a member whose peers are etcds', async (context) => {
+  const [cluster, snapshot] = await restoredOnce();
+  await cluster.put('accident');
+  answerAsEtcd(context);
+  await restoreAgain(cluster, snapshot, cluster.a);
+  assert.deepEqual(whoLogs(cluster, /the restore is undone/), ['a']);
+});
+
+test('a second restore is not undone if nothing was written since the first', async () => {
+  const [cluster, snapshot] = await restoredOnce();
+  await restoreAgain(cluster, snapshot, cluster.a);
+  await cluster.put('later');
+  await cluster.run(1000);
+  assert.deepEqual(whoLogs(cluster, /is undone/), []);
+});
+
+for (const areEtcds of [false, true]) {
+  test(`a restore is not undone for a member that starts late; its peers are etcds: ${areEtcds}`, async (context) => {
+    const cluster = await serving();
+    const { a, b, c } = cluster;
+    await restoreFrom(cluster, await snapshotOf(cluster), a, b, c);
+    await start(cluster, a, b);
+    await cluster.put('later');
+    if (areEtcds) answerAsEtcd(context);
+    await start(cluster, c);
+    assert.deepEqual(await cluster.keysAt(c), ['kept', 'later']);
+    assert.deepEqual(whoLogs(cluster, /is undone/), []);
+  });
+}
