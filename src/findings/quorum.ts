@@ -123,7 +123,7 @@ export function positionOf(server: GuardedServer, found: Found): Position {
       hasOtherHistory: server.timelineGuard.others.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
-    timeline: shownTimeline(cluster.timeline),
+    timeline: shownTimeline(cluster.timeline, cluster.restoredRevision),
     peerUrls: [...server.options.advertisePeerUrls],
     others: othersOf(server),
     lacksEntriesOf: heldBackBy === undefined ? '' : formatId(heldBackBy),
@@ -144,24 +144,24 @@ function heldBackText({ campaignHold: { lacked }, cluster }: GuardedServer): str
 function othersOf({ timelineGuard: { others, known } }: GuardedServer): OtherMember[] {
   return others.map((id) => {
     const [peer, member] = [known.of(id), known.member(id)];
+    const { timeline, history } = peer.answer?.standing ?? {};
     return {
       name: member ? nameOf(member) : '',
       peerUrls: [...known.urlsOf(peer)],
-      timeline: shownTimeline(peer.answer?.standing.timeline),
+      timeline: shownTimeline(timeline, history?.restoredRevision),
     };
   });
 }
 
-function shownTimeline(timeline: Timeline | null | undefined): Position['timeline'] {
+/** A record gets its revision with its id, so before that a restore shows its own. */
+function shownTimeline(
+  timeline: Timeline | null | undefined,
+  restoredRevision = 0,
+): Position['timeline'] {
   if (!timeline) return undefined;
-  const {
-    id,
-    kind,
-    ancestors: [parentId = ''],
-    revision,
-    unixMs,
-  } = timeline;
-  return { id, kind, parentId, revision, unixMs };
+  const { id, kind, ancestors, unixMs } = timeline;
+  const revision = id === '' && kind === 'restore' ? restoredRevision : timeline.revision;
+  return { id, kind, parentId: ancestors[0] ?? '', revision, unixMs };
 }
 
 function placeOf(member: Member, hasHadLeader: boolean): string {

@@ -176,3 +176,70 @@ test('the cause is also named if the learner was not asked', () => {
   assert.match(text, /^a does not campaign, because it lacks committed entries that b has/);
   assert.doesNotMatch(text, /force-new/);
 });
+
+/** Each member is restored at its revision, ignores those with another one, and has had no leader. */
+function restoredAt(revisions: Record<string, number>): EndpointReport[] {
+  const on = (revision: number) => ({ ...timeline('', 'restore', 'old'), revision, unixMs: 0 });
+  return Object.entries(revisions).map(([id, own]) => {
+    const met = Object.entries(revisions).filter(([, revision]) => revision !== own);
+    const report = answer(id, {
+      listed: Object.keys(revisions).join(''),
+      ignored: met.map(([name]) => name).join(''),
+      others: met.map(([name, revision]) => other(name, name, on(revision))),
+      leaderId: '',
+      timeline: on(own),
+      peerUrls: [`http://${id}:2380`],
+      found: { other_history: '' },
+    });
+    return { ...report, name: undefined };
+  });
+}
+
+test('members with different snapshots get their revisions, and the steps to use one', () => {
+  const reports = restoredAt({ a: 5, b: 7, c: 6 });
+  assert.deepEqual(stepsIn(ofCluster(...reports)), [
+    'Members were restored from different snapshots, and ignore each other:',
+    '  b at http://b:2380: revision 7',
+    '  c at http://c:2380: revision 6',
+    '  a at http://a:2380: revision 5',
+    'Use one snapshot for all. With the same --bump-revision, the newest is that of b at http://b:2380.',
+    '  1. Stop c at http://c:2380, a at http://a:2380.',
+    '  2. Move the data aside there.',
+    '  3. Restore that snapshot there, with the same --bump-revision. From a backup, use the options that its restore has printed.',
+    '  4. Start what you have stopped.',
+  ]);
+  assert.match(
+    ofEndpoint(reports[0] ?? assert.fail()),
+    /b at \S+: revision 7\n {2}c at \S+: revision 6\n {2}the member at http:\/\/a:2380: revision 5\nUse one/,
+  );
+});
+
+test('those that have the newest snapshot keep running', () => {
+  assert.match(
+    ofCluster(...restoredAt({ a: 7, b: 7, c: 6, d: 6, e: 5 })),
+    /^ {2}1\. Stop c at \S+, d at \S+, e at \S+\.$/m,
+  );
+});
+
+test('beside a majority that serves, another snapshot is named, and that side can be kept', () => {
+  const textOf = (parentId: string): string => {
+    const unused = { ...timeline('', 'restore', parentId), revision: 9 };
+    const serving = { ...MEETS_C, timeline: RESTORED, others: [other('c', 'c', unused)] };
+    const met = [other('a', 'a'), other('b', 'b')];
+    return ofCluster(
+      answer('a', { ...serving, peerUrls: ['http://a:2380'] }),
+      answer('c', {
+        leaderId: '',
+        ignored: 'ab',
+        timeline: unused,
+        others: met,
+        peerUrls: ['http://c:2380'],
+      }),
+    );
+  };
+  assert.match(
+    textOf('old'),
+    /^Members were .*: revision 9\n.*: revision 5\nAll members need the same snapshot.*\nkvorum member replace c /s,
+  );
+  assert.doesNotMatch(textOf('new'), /snapshot/);
+});

@@ -162,3 +162,52 @@ test('an empty cluster of one stops for the cluster that lists it, and both ways
     await stopAll();
   }
 });
+
+for (const adviser of ['status', 'log']) {
+  test(`members that were restored from their own snapshots serve after the steps of the ${adviser}`, async (context) => {
+    const { a, b, c, members, flags, stopAll } = await threeMembers(context);
+    const fileOf = ({ dataDirectory }: Member): string => `${dataDirectory}.db`;
+    const restore = async ({ name, dataDirectory, peerUrl }: Member, file: string) => {
+      rmSync(dataDirectory, { recursive: true });
+      const own = `--name=${name} --initial-advertise-peer-urls=${peerUrl} ${flags[0]}`;
+      await type(`etcdutl snapshot restore '${file}' --data-dir='${dataDirectory}' ${own}`);
+    };
+    try {
+      await Promise.all(members.map((member) => member.start()));
+      for (const member of [a, c, b]) {
+        await connect(context, member).put('key', member.name);
+        await type(`etcdctl --endpoints=${member.clientUrl} snapshot save '${fileOf(member)}'`);
+      }
+      await stopAll();
+      await Promise.all(members.map((member) => restore(member, fileOf(member))));
+      const starts = members.map((member) => member.start().catch(() => {}));
+      const printed = /on each run what its log prints: ([^"]*)/;
+      await waitUntil('the advice', () => members.every(({ output }) => printed.test(output)));
+      if (adviser === 'log') {
+        const commands = members.map(({ output }) => printed.exec(output)?.[1] ?? assert.fail());
+        await stopAll();
+        await Promise.all(starts);
+        await Promise.all(commands.map((line) => type(line.replace('FILE', `'${fileOf(b)}'`))));
+        await Promise.all(members.map((member) => member.start()));
+      } else {
+        const words = [
+          'status',
+          '--cluster',
+          `--endpoints=${members.map(({ clientUrl }) => clientUrl)}`,
+        ];
+        const steps =
+          /b at \S+: revision 4\n.*: revision 3\n.*: revision 2\nUse one snapshot .* of b at .*\n +1\. Stop c at \S+, a at/;
+        await waitUntil('the steps', async () =>
+          steps.test((await runCommand(join(repositoryRoot, 'bin', 'kvorum'), words)).stdout),
+        );
+        await Promise.all([a.kill(), c.kill(), starts[0], starts[2]]);
+        await Promise.all([a, c].map((member) => restore(member, fileOf(b))));
+        await Promise.all([a.start(), c.start(), starts[1]]);
+      }
+      for (const member of members)
+        assert.equal(`${(await connect(context, member).get('key'))?.value}`, 'b');
+    } finally {
+      await stopAll();
+    }
+  });
+}

@@ -36,7 +36,7 @@ export function settlementLines(settlements: readonly Settlement[]): string[] {
   ];
 }
 
-const placesText = (places: readonly Place[]): string =>
+export const placesText = (places: readonly Place[]): string =>
   places
     .map(({ name, peerUrls }) =>
       peerUrls.length === 0 ? name : `${name || 'the member'} at ${peerUrls.join(' ')}`,

@@ -7,6 +7,7 @@ import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
 import { settlementLines } from './status-choices.js';
 import { recoveryLines } from './status-recovery.js';
+import { differentSnapshotsLines, differentSnapshotsOf } from './status-restores.js';
 import { NOT_SERVING } from './status-survey.js';
 import { timelineText } from './status-timelines.js';
 
@@ -85,8 +86,10 @@ function steps(reports: readonly EndpointReport[]): string[][] {
     recovery && !settlement ? [recovery] : [],
   );
   const hasRecovery = reports.some(({ recovery }) => recovery);
+  const snapshots = settlements.length > 0 ? differentSnapshotsOf(reports) : undefined;
   return [
-    settlementLines(settlements),
+    snapshots ? differentSnapshotsLines(snapshots) : [],
+    snapshots?.areAllUnused ? [] : settlementLines(settlements),
     ...recoveries.map(({ item }) => recoveryLines(item)),
     hasRecovery ? [] : reports.flatMap((report) => lackOf(report, labelOf(report, reports))),
   ];

@@ -36,5 +36,6 @@ export function timelineText({ id, kind, revision, unixMs, parentId }: Timeline)
   const time: string | null = unixMs > 0 ? new Date(unixMs).toJSON() : null;
   const when = time === null ? '' : `, ${time.replace(/\.\d+/, '')}`;
   const parent = parentId === '' ? '' : `; parent ${parentId}`;
-  return `${id || 'no id yet'} (${kind} at revision ${revision}${when}${parent})`;
+  const at = revision === 0 ? '' : ` at revision ${revision}`;
+  return `${id || 'no id yet'} (${kind}${at}${when}${parent})`;
 }
