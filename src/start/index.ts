@@ -15,7 +15,7 @@
  *    as failed.
  * 6. **Every refusal names a command** that works as printed (`advice.ts`).
  * 7. **A member on another timeline is never counted, followed or voted for** (`identity.ts`).
- *    It is ignored and reported; a member stops for three reasons only (`stop-reasons.ts`).
+ *    It is ignored and reported; `stop-reasons.ts` lists when a member stops instead.
  * 8. **A member stores what it has learned before it exits**: that its cluster exists
  *    (`known-cluster.ts`), that it was removed, that its data is outdated, that a force was
  *    refused. A supervisor may start it again when nobody answers.

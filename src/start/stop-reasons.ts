@@ -22,11 +22,16 @@ export interface StopReasonsDependencies {
 }
 
 /**
- * The only reasons for which other members make this one stop. None of them reads a clock.
+ * Decides whether other members make this one stop. No reason reads a clock.
  *
  * 1. It was removed, also by a forced start.
- * 2. It is a cluster of one to which no client has written, and a cluster lists it.
+ * 2. It is a cluster of one to which no client has written, or that is restored and has not served
+ *    yet, and a cluster lists it.
  * 3. It is a cluster of one on an old copy of its disk, and a leader of its own timeline calls it.
+ *
+ * The other reasons in docs/emergencies.md are decided elsewhere: a numbered member has lost its
+ * place (`former-member.ts`), the leader counts on entries that the log lacks (`raft/log/raft-log.ts`),
+ * or the initial corruption check fails.
  *
  * Stopping is never needed to keep two logs apart; `timeline-guard.ts` does that.
  */

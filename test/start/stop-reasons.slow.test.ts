@@ -1,4 +1,4 @@
-/** The three reasons for which a member stops, and what only looks like one. In virtual time. */
+/** The reasons for which a member stops, and what only looks like one. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ClusterQueries } from '../../src/peer/index.js';

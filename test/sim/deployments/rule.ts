@@ -1,4 +1,4 @@
-/** The three reasons for which a member stops, as "When a member stops" in docs/emergencies.md gives them. */
+/** The reasons of "When a member stops" in docs/emergencies.md that follow from the members and their timelines. */
 import type { SimMachine } from '../member.js';
 import type { Books, Data, Timeline } from './books.js';
 import type { Site } from './site.js';
