@@ -159,10 +159,11 @@ async function beginMember(
 /** The members of the flags may all be gone. Then those that dial this member show where its cluster is. */
 async function joinByAny(start: Start): Promise<Joining> {
   const { options, flags, queries, logger, scope, announcer } = start;
+  // Refuse requests meanwhile, or members that join together wait for each other's timeouts. Announce
+  // nothing: an answer without data would count as consent to bootstrap an empty cluster.
+  announcer?.listen?.();
   const findCallers = async (): Promise<string[]> => {
     if (announcer?.listen === undefined) return [];
-    // An answer without data would count as consent to bootstrap an empty cluster.
-    announcer.listen();
     await scope.sleep(Math.max(options.listenForCallsMs ?? 0, MIN_LISTEN_MS));
     return callerUrls(start);
   };

@@ -72,6 +72,16 @@ for (const [order, source, autoReplace] of [
   });
 }
 
+test('empty members that join at the same time do not wait for each other', async () => {
+  const cluster = await restoredOnA('abcde', 'snapshot');
+  cluster.a.start();
+  await cluster.run(3000);
+  const startedMs = cluster.scheduler.nowMs;
+  await start(cluster, ...cluster.machines);
+  // As in etcd, one question to the member without a quorum runs into its timeout.
+  assert.ok(cluster.scheduler.nowMs - startedMs < 15_000);
+});
+
 test('empty members that have joined or voted do so again after a power failure', async () => {
   for (const afterMs of [100, 1000, 1500, 2000]) {
     const cluster = await restoredOnA('abcde', 'snapshot');
