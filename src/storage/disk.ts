@@ -12,6 +12,7 @@ import {
   open,
   readdir,
   readFile,
+  realpath,
   rename,
   rm,
   stat,
@@ -284,7 +285,9 @@ export const systemSpaceSource: SpaceSource = {
   async askFrsize(path) {
     // A library may run with any PATH.
     const options = { env: { ...process.env, PATH: '/usr/bin:/bin' }, timeout: STAT_TIMEOUT_MS };
-    const { stdout } = await promisify(execFile)('stat', ['-f', '-c', '%S', '--', path], options);
+    // The path may lead through this process's descriptors (`held-disk.ts`), which another process does not have.
+    const args = ['-f', '-c', '%S', '--', await realpath(path)];
+    const { stdout } = await promisify(execFile)('stat', args, options);
     return Number(stdout);
   },
 };
