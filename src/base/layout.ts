@@ -90,8 +90,8 @@ export interface MemberLayout {
   readonly timelineFile: string;
   /** The settings to force that a start has refused, and why. */
   readonly forceRefusedMark: string;
-  /** The member has run with `--force-new-cluster`, and not without it since. */
-  readonly forceUsedMark: string;
+  /** Whether `--force-new-cluster` was `set` or `unset` when the member last ran. */
+  readonly forceFlagFile: string;
   /** What a member without data has learned of its cluster. */
   readonly knownClusterFile: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
@@ -130,7 +130,7 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     removedMark: join(memberDirectory, 'removed'),
     timelineFile: join(memberDirectory, 'timeline'),
     forceRefusedMark: join(memberDirectory, 'force-refused'),
-    forceUsedMark: join(memberDirectory, 'force-used'),
+    forceFlagFile: join(memberDirectory, 'force-flag'),
     knownClusterFile: join(memberDirectory, 'known-cluster'),
     passwordRequest: join(memberDirectory, 'root-password.request'),
     passwordAnswer: join(memberDirectory, 'root-password.answer'),

@@ -52,8 +52,8 @@ export interface WholeDirectory {
   readonly forceOnce: 'none' | 'current' | 'outdated';
   /** Set if an earlier start has refused the same settings to force. */
   readonly forceRefusal?: ForceRefusal | undefined;
-  /** It has already run with the present `--force-new-cluster`, so nobody has set that for this start. */
-  readonly isForceLeftOver?: boolean;
+  /** `--force-new-cluster` in its last run: `set` or `unset`. Undefined if that was an etcd's, or kvorum 0.4's. */
+  readonly lastForceFlag?: string | undefined;
   readonly address?: ChangedAddress | undefined;
 }
 

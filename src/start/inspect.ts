@@ -198,7 +198,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       outdatedBy: exclusion || undefined,
       forceToken: unusedForceToken(options, log.storage, state.store.revision),
       forceRefusal: FORCE_REFUSALS.find((refusal) => refusalMark(refusal, options) === refused),
-      isForceLeftOver: start.flags.isForced && (await disk.exists(layout.forceUsedMark)),
+      lastForceFlag: await readMark(layout.forceFlagFile, start),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:
@@ -217,7 +217,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
 const MAX_MARK_BYTES = 65_536;
 
 /** A mark that cannot be read counts as an empty one. */
-async function readMark(path: string, { disk }: Start): Promise<string | undefined> {
+export async function readMark(path: string, { disk }: Start): Promise<string | undefined> {
   if (!(await disk.exists(path))) return undefined;
   const bytes = await readWholeFile(disk, path, MAX_MARK_BYTES).catch(() => []);
   return Buffer.from(bytes).toString();

@@ -11,7 +11,7 @@ import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { refusalMark } from './force-token.js';
-import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspect.js';
+import { closeDirectory, type Inspected, inspect, type OpenFiles , readMark } from './inspect.js';
 import { type PlanKind, planStart, type StartPlan } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
@@ -166,10 +166,11 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
 }
 
 /** Lets a later start tell a forgotten `--force-new-cluster` from one that was just set. */
-async function recordForceFlag({ flags, layout, disk }: Start): Promise<void> {
-  if (flags.isForced === (await disk.exists(layout.forceUsedMark))) return;
-  if (flags.isForced) await writeSmallFile(disk, layout.forceUsedMark, '');
-  else await disk.removeTree(layout.forceUsedMark);
+async function recordForceFlag(start: Start): Promise<void> {
+  const { flags, layout, disk } = start;
+  const flag = flags.isForced ? 'set' : 'unset';
+  if ((await readMark(layout.forceFlagFile, start)) !== flag)
+    await writeSmallFile(disk, layout.forceFlagFile, flag);
 }
 
 /**

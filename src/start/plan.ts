@@ -320,7 +320,7 @@ function planWithData(
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;
-  const { forceRefusal: earlier = 'beside-quorum', isForceLeftOver } = directory;
+  const { forceRefusal: earlier = 'beside-quorum', lastForceFlag } = directory;
   const isBehind = earlier !== 'beside-quorum' || peers.some(({ isAhead }) => isAhead);
   if (!flags.isForced) {
     // A token is for one loss of the quorum and may stay set, so it must not keep the member out.
@@ -336,7 +336,9 @@ function planWithData(
     `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
       'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
   );
-  if (successor || earlier === 'overtaken' || (isBehind && isForceLeftOver))
+  // Only a flag that somebody has just set may discard newer writes.
+  const mayAct = lastForceFlag === 'unset' || (lastForceFlag !== 'set' && !isBehind);
+  if (successor || earlier === 'overtaken' || !mayAct)
     return { ...refusal, forceRefusal: 'overtaken' };
   return { ...refusal, forceRefusal: isBehind ? 'behind' : 'beside-quorum' };
 }
@@ -364,7 +366,7 @@ function planAfterRefusal(
   const waited = forceRefusal === 'behind' ? reachableSurveys - 1 : waits;
   if (waited >= WAITS_BEFORE_FORCE) return undefined;
   return waitForMembers(
-    'the same setting to force was refused at an earlier start, so the others get half a minute to answer',
+    'the same setting to force was refused at an earlier start, so the others get at least half a minute to answer',
   );
 }
 

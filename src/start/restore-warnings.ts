@@ -68,10 +68,13 @@ export class RestoreWarnings {
     if (this.#reported.get(peer) === theirs) return;
     this.#reported.set(peer, theirs);
     // Other flags than those of the restore would give a command that makes another cluster.
-    const advice =
-      hasServed || clusterIdOf(this.#options) !== log.clusterId
-        ? 'restore all members from one snapshot, with the same options'
-        : oneSnapshotAdvice(this.#options, scope.unixMs());
+    const toRestore =
+      clusterIdOf(this.#options) === log.clusterId
+        ? oneSnapshotAdvice(this.#options, scope.unixMs())
+        : 'restore all members from one snapshot, with the same options';
+    const toReplace =
+      'the others have served since their restore, and another one would lose their writes: "kvorum status --cluster" prints the steps';
+    const advice = hasServed ? toReplace : toRestore;
     logger.warn('this member and another were restored from different snapshots', {
       'restored-revision': this.#revision,
       'remote-peer-id': formatId(peer.id),

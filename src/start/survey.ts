@@ -79,6 +79,8 @@ export class Survey {
         stage: reply === 'silent' ? 'silent' : 'running',
         origin: '',
         problem,
+        // It may run at its old address.
+        isUnreachable: reply === 'silent',
       };
     });
     return { ...NOTHING, move, peers };

@@ -239,7 +239,7 @@ test('beside a majority that serves, another snapshot is named, and that side ca
   };
   assert.match(
     textOf('old'),
-    /^Members were .*: revision 9\n.*: revision 5\nAll members need the same snapshot.*\nkvorum member replace c /s,
+    /^Members were .*: revision 9\n.*: revision 5\n.*\nkvorum member replace c /s,
   );
   assert.doesNotMatch(textOf('new'), /snapshot/);
 });

@@ -1,7 +1,8 @@
 /** What becomes of `--force-new-cluster` after a start has refused it. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { SimMachine } from '../sim/member.js';
+import { layoutOf } from '../../src/base/layout.js';
+import { DATA_DIR, type SimMachine } from '../sim/member.js';
 import { Operator } from '../sim/operator.js';
 import type { SimCluster } from './sim-cluster.js';
 import { serving, start } from './steps.js';
@@ -136,6 +137,31 @@ for (const [absence, begin] of Object.entries(ABSENCES)) {
   });
 }
 
+test('… nor if nobody had written yet when it was refused', async () => {
+  const cluster = await grownAfterForce();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  await cluster.settle(a.stop());
+  a.start();
+  await cluster.until(() => !a.isAlive);
+  await cluster.run(5000);
+  await cluster.put('new', b);
+  for (const other of [b, c]) other.kill();
+  await assertWaitsOrExits(cluster, a, 100);
+});
+
+test('… nor if an earlier version has run with it', async () => {
+  const cluster = await grownAfterForce();
+  const { a, b, c } = cluster;
+  await cluster.settle(a.stop());
+  await cluster.settle(
+    a.runCommand('snapshot salvage', ({ disk }) => disk.remove(layoutOf(DATA_DIR).forceFlagFile)),
+  );
+  await refuse(cluster);
+  for (const other of [b, c]) other.kill();
+  await assertWaitsOrExits(cluster, a, 100);
+});
+
 test('a flag that was set from the first start on is left over, too, and the printed token overrides that', async () => {
   const cluster = await serving({ server: { forceNewCluster: true } });
   const { a, b, c } = cluster;
@@ -172,4 +198,21 @@ test('of two members with the flag, the second does not force while the first re
   await assertWaitsOrExits(cluster, b, 3);
   a.kill();
   await assertWaitsOrExits(cluster, b, 100);
+});
+
+test('a refused flag beside new addresses prints the token that ends its wait', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await refuse(cluster);
+  for (const other of [b, c]) other.kill();
+  const peerUrls = ['http://a.new:2380'];
+  a.address = { advertisePeerUrls: peerUrls, newAddresses: [{ name: 'a', peerUrls }] };
+  await assertWaitsOrExits(cluster, a, 10);
+  const [, token] =
+    /may still run.* set --force-new-cluster-once=(\S+)/.exec(cluster.log.join('\n')) ??
+    assert.fail();
+  a.kill();
+  a.configure({ forceNewClusterOnce: token });
+  await start(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), ['kept']);
 });

@@ -51,7 +51,7 @@ export function differentSnapshotsLines({ members, areAllUnused }: DifferentSnap
     'Members were restored from different snapshots, and ignore each other:',
     ...members.map(({ label, revision }) => `  ${label}: revision ${revision}`),
   ];
-  if (!areAllUnused) return [...cause, 'All members need the same snapshot.'];
+  if (!areAllUnused) return cause;
   const behind = members.filter(({ revision }) => revision !== members[0]?.revision);
   return [
     ...cause,
