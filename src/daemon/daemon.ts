@@ -43,6 +43,7 @@ export type StartServer = (
     logger: Logger;
     clock: Clock;
     random: Random;
+    ownsProcess: true;
     writeAudit: ((line: string) => void) | undefined;
   },
 ) => Promise<RunningServer>;
@@ -147,7 +148,7 @@ async function serve(config: Config, log: DaemonLogger, reporter: UserReporter):
   const startServer = await loadServer();
   const status = new StartStatus((text) => notifyStatus(process.env, text), systemClock);
   const tools = { logger: status.watch(logger), clock: systemClock, random: systemRandom };
-  server = await startServer(config, { ...tools, writeAudit: audit?.write });
+  server = await startServer(config, { ...tools, ownsProcess: true, writeAudit: audit?.write });
   reporter.serving(config, server);
   await status.end();
   await notifyReady(process.env, logger);

@@ -21,7 +21,7 @@ export async function startServer(
 ): Promise<RunningServer> {
   const { clock = systemClock, logger = silentLogger } = dependencies;
   const fullDisk = new FullDisk({ disk: nodeDisk, logger: logger.child('embed/restarts') });
-  const repairs = new Restarts(clock, fullDisk);
+  const repairs = new Restarts(clock, dependencies.ownsProcess ? fullDisk : undefined);
   const witness = await openWitness(config);
   const run: MemberRun = { repairs, fullDisk, witness };
   const starting = repairs.run(() => startMember(config, dependencies, run));

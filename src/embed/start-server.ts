@@ -48,6 +48,11 @@ export interface StartDependencies {
   readonly resolver: Resolver;
   /** The member does not keep the process alive. Its clock must be of the same kind. */
   readonly isBackground: boolean;
+  /**
+   * The process is this member's alone. Only then may it wait for room on a full disk, and give LevelDB a path that
+   * follows its directory: LevelDB tells the databases of a process's threads apart by their paths.
+   */
+  readonly ownsProcess: boolean;
   /** Writes lines of the audit log (`--audit-log`); if undefined, there is no audit log. */
   readonly writeAudit: ((line: string) => void) | undefined;
   /** Completes the configuration once the sockets are open and their ports known. */
@@ -147,12 +152,15 @@ export async function startMember(
       resolver,
     });
     const options = serverOptions(run.settled, log);
-    run.disk ??= await HeldDisk.open(options, {
-      disk: nodeDisk,
-      takeHold: holdsOf(process.platform),
-      clock,
-      logger: logger.child('storage/disk'),
-    });
+    run.disk ??= await HeldDisk.open(
+      { ...options, pins: dependencies.ownsProcess === true },
+      {
+        disk: nodeDisk,
+        takeHold: holdsOf(process.platform),
+        clock,
+        logger: logger.child('storage/disk'),
+      },
+    );
     const { disk } = run;
     const first = await firstStartDependencies(config, options, {
       ...tools,

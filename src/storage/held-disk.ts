@@ -12,6 +12,8 @@ export interface HeldDiskOptions {
   readonly dataDir: string;
   /** `--wal-dir`, or empty. */
   readonly walDir: string;
+  /** False if {@link HeldDisk.pin} must leave a path as it is. */
+  readonly pins?: boolean;
 }
 
 export interface HeldDiskDependencies {
@@ -47,6 +49,7 @@ export class HeldDisk implements Disk {
   readonly pipes?: NonNullable<Disk['pipes']>;
   readonly #dependencies: HeldDiskDependencies;
   readonly #disk: Disk;
+  readonly #pins: boolean;
   /** The deepest first. All paths in fields are absolute. */
   readonly #roots: readonly string[];
   readonly #landmarkDirectories: readonly string[];
@@ -62,7 +65,11 @@ export class HeldDisk implements Disk {
   #isClosed = false;
   #released: Promise<unknown> | undefined;
 
-  private constructor({ dataDir, walDir }: HeldDiskOptions, dependencies: HeldDiskDependencies) {
+  private constructor(
+    { dataDir, walDir, pins = true }: HeldDiskOptions,
+    dependencies: HeldDiskDependencies,
+  ) {
+    this.#pins = pins;
     const layout = layoutOf(resolve(dataDir), walDir && resolve(walDir));
     const roots = new Set([resolve(dataDir), layout.memberDirectory, layout.walDirectory]);
     this.#dependencies = dependencies;
@@ -103,6 +110,7 @@ export class HeldDisk implements Disk {
 
   pin(directory: string): Promise<PinnedDirectory> {
     return this.#call('write', directory, async (located) => {
+      if (!this.#pins) return { path: directory, release: async () => {} };
       const hold = await this.#dependencies.takeHold(located);
       return { path: hold?.alias ?? located, release: async () => await hold?.release() };
     });

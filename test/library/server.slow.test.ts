@@ -1,9 +1,12 @@
 /** What programs and tests do with `startServer` of the package. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readdirSync, symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { Worker } from 'node:worker_threads';
 import { Etcd3 } from 'etcd3';
 import { startServer } from 'kvorum';
 import { Auth, Cluster, Lease } from '../../src/proto/generated/etcdserverpb.js';
@@ -102,6 +105,19 @@ test('a second server on the same data is refused, and other programs still are'
   symlinkSync(dataDir, otherName);
   await assert.rejects(startServer({ dataDir: otherName }), /is in use by this process/);
   await client.put('a', '2');
+});
+
+test('a directory that one thread uses is refused to another', async (t) => {
+  const dataDir = join(temporaryDirectory(t), 'data');
+  await using etcd = await startServer({ dataDir });
+  const code = `
+    const { parentPort, workerData: { path, dataDir } } = require('node:worker_threads');
+    require(path).startServer({ dataDir }).then(() => 'started', (error) => error.message).then((text) => parentPort.postMessage(text));`;
+  const path = createRequire(import.meta.url).resolve('kvorum');
+  const worker = new Worker(code, { eval: true, workerData: { path, dataDir } });
+  const [text] = await once(worker, 'message').finally(() => worker.terminate());
+  assert.match(text, /in use|already held/);
+  await connect(t, etcd.url).put('a', '1');
 });
 
 test('flags are checked, and refused in the words of the command line', async () => {
