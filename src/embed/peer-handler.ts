@@ -28,7 +28,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server, configured),
-    room: (isAskerOut) => server.raft.space.answer(isAskerOut),
+    room: (asksBack) => server.raft.space.answer(asksBack),
     standing: (question) => server.standingAnswers.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),

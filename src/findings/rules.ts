@@ -51,7 +51,10 @@ export function ofQuotas(server: KvorumServer): Found {
   const { quota, tenantQuotas } = server;
   const { memoryShare } = quota;
   return {
-    store_full: alarmed(server, AlarmType.noSpace) || server.raft.space.explanation,
+    // Its alarms are as old as its store.
+    store_full:
+      !server.isOutOfService &&
+      (alarmed(server, AlarmType.noSpace) || server.raft.space.explanation),
     out_of_service: server.isOutOfService && '',
     quota_low: lowQuota(quota.usedBytes, quota.limitBytes),
     memory_quota_low: memoryShare > LOW_QUOTA_SHARE && `${Math.round(100 * memoryShare)}%`,

@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { errorText } from '../base/errors.js';
 import { type Cluster, encodeMember, type Member } from '../membership/index.js';
 import {
-  ASKER_IS_OUT,
+  ASK_BACK,
   type Call,
   callOf,
   decodePieceRequest,
@@ -51,7 +51,7 @@ export interface PeerServices {
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
-  room(isAskerOut: boolean): RoomReport;
+  room(asksBack: boolean): RoomReport;
   standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
@@ -102,7 +102,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
     '/kvorum/room': kvorumAnswerer(({ url = '' }) =>
-      JSON.stringify(services.room(url.endsWith(ASKER_IS_OUT))),
+      JSON.stringify(services.room(url.endsWith(ASK_BACK))),
     ),
     [STANDING_PATH]: standingAnswerer(services),
     '/kvorum/replace-member': replaceAnswerer(services),

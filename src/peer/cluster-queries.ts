@@ -14,7 +14,7 @@ import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
 import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
-import { ASKER_IS_OUT, decodeRoomReport, type RoomReport } from './room-report.js';
+import { ASK_BACK, decodeRoomReport, type RoomReport } from './room-report.js';
 import { questionHeaders, type Standing, type StandingQuestion } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
@@ -143,9 +143,9 @@ export class ClusterQueries {
     );
   }
 
-  /** Like {@link fact}. A leader then looks at all disks, and so does any member if the asker is out of service. */
-  async room(urls: readonly string[], isAskerOut = false): Promise<RoomReport | undefined> {
-    const path = `/kvorum/room${isAskerOut ? ASKER_IS_OUT : ''}`;
+  /** Like {@link fact}. A leader then looks at all disks, and so does any member with `asksBack`. */
+  async room(urls: readonly string[], asksBack = false): Promise<RoomReport | undefined> {
+    const path = `/kvorum/room${asksBack ? ASK_BACK : ''}`;
     const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, path)));
     return text === undefined ? undefined : decodeRoomReport(text);
   }

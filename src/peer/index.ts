@@ -55,7 +55,7 @@ export type { ClockOffset } from './prober.js';
 export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 export type { Answer } from './request-scope.js';
 export { decodeResizeRequest, type ResizeRequest } from './resize-request.js';
-export { ASKER_IS_OUT, type RoomReport, type RoomState } from './room-report.js';
+export { ASK_BACK, type RoomReport, type RoomState } from './room-report.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
 export {

@@ -13,10 +13,12 @@ export interface RoomReport {
   readonly snapshotBytes: number;
   /** kvorum 0.4 does not say, and never is. */
   readonly isOutOfService: boolean;
+  /** It leads, and refuses puts although it cannot log the alarm. */
+  readonly refusesPuts: boolean;
 }
 
-/** The query of an asker that is out of service. */
-export const ASKER_IS_OUT = '?out-of-service';
+/** The query of an asker whose own report concerns members with room, too. */
+export const ASK_BACK = '?ask-back';
 
 /** @throws PeerRequestError */
 export function decodeRoomReport(text: string): RoomReport {
@@ -25,7 +27,8 @@ export function decodeRoomReport(text: string): RoomReport {
   const appliedIndex = fields.get('appliedIndex');
   const snapshotBytes = fields.get('snapshotBytes');
   const isOutOfService = fields.get('isOutOfService') === true;
+  const refusesPuts = fields.get('refusesPuts') === true;
   if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
-    return { state, appliedIndex, snapshotBytes, isOutOfService };
+    return { state, appliedIndex, snapshotBytes, isOutOfService, refusesPuts };
   throw new PeerRequestError('not a report about disks');
 }

@@ -159,7 +159,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { scope, ids, driver, backend, store, metrics },
     );
     const service = new ServiceState({ logger: this.#logger, reads: this.reads });
-    const others = new PeerRooms({ ...parts, peers, holds, service });
+    const others = new PeerRooms({ ...parts, peers, holds });
     const snapshots = this.#snapshots;
     this.service = service;
     this.#peerRooms = others;
@@ -402,7 +402,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const others = leadsAlone ? [] : this.#peerRooms.all;
     return {
       role: isLeader ? 'leader' : otherRole,
-      others: others.filter(({ isLearner, isOutOfService }) => !isLearner && !isOutOfService),
+      others: others.filter(({ isLearner }) => !isLearner),
       quorumSize: leadsAlone || this.#owner.hasWitness() ? 1 : state.cluster.quorumSize(),
     };
   }

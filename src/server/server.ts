@@ -271,7 +271,12 @@ export class KvorumServer {
     this.downgrades = new Downgrades(core);
 
     this.maintenance = new Maintenance({ ...core, logger: this.logger });
-    this.spaceAlarm = new SpaceAlarm(memberId, { ...core, disks: this.raft.space });
+    this.spaceAlarm = new SpaceAlarm(memberId, {
+      ...core,
+      peers: inService,
+      disks: this.raft.space,
+      service: this.raft.service,
+    });
     this.scrub = new Scrub(options.scrubIntervalMs ?? 0, core);
     const peerHashes = new PeerHashes({ localId }, core);
     const intervalMs = options.stateCheckIntervalMs ?? 0;

@@ -11,7 +11,7 @@ import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { refusalMark } from './force-token.js';
-import { closeDirectory, type Inspected, inspect, type OpenFiles , readMark } from './inspect.js';
+import { closeDirectory, type Inspected, inspect, type OpenFiles, readMark } from './inspect.js';
 import { type PlanKind, planStart, type StartPlan } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';

@@ -114,7 +114,10 @@ for (const transport of ['native', 'grpc-js']) {
       (error) => error,
     );
     assert.match(stderr, /it is out of service/);
-    assert.match(stdout, /CRITICAL out_of_service.*Verdict: 2 of 3 members; one more loss/s);
+    assert.match(
+      stdout,
+      /CRITICAL out_of_service.*Verdict at m1, m2: 2 of 3 members; one more loss/s,
+    );
 
     subject.giveBack();
     await subject.assertReturns();

@@ -49,7 +49,13 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       return { hash: 1910070934, compactRevision: -1, hashRevision, currentRevision: 2 };
     },
     facts: () => FACTS,
-    room: () => ({ state: 'tight', appliedIndex: 7, snapshotBytes: 0, isOutOfService: false }),
+    room: () => ({
+      state: 'tight',
+      appliedIndex: 7,
+      snapshotBytes: 0,
+      refusesPuts: false,
+      isOutOfService: false,
+    }),
     standing: async () => FACTS.standing,
     replace: () => Promise.reject(new Error('unused')),
     resize: () => Promise.reject(new Error('unused')),

@@ -51,6 +51,7 @@ async function serve(context: TestContext, condition: Condition): Promise<number
     ...(isFull ? [AlarmType.noSpace] : []),
   ] as number[]);
   const server: Partial<KvorumServer> = {
+    refusesPuts: isFull,
     isLearner: condition.isLearner ?? false,
     options: {
       forceNewCluster: false,

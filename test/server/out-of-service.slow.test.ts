@@ -10,6 +10,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
+import { AlarmType } from '../../src/server/index.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
@@ -131,8 +132,11 @@ for (const role of ['leader', 'follower'] as const) {
     assert.equal(subject.hasAlarm(), false);
     assert.equal(await cluster.settle(full.askReady()), undefined);
     assert.ok(reportOf(full).findings.has('out_of_service'));
-    for (const machine of cluster.machines)
-      assert.equal(reportOf(machine).verdict, '2 of 3 members; one more loss stops writes');
+    for (const machine of cluster.machines) {
+      const outlook =
+        machine === full ? 'this one is out of service' : 'one more loss stops writes';
+      assert.equal(reportOf(machine).verdict, `2 of 3 members; ${outlook}`);
+    }
     assert.match(
       reportOf(third).findings.get('members_down') ?? '',
       /out of service: its disk is full/,
@@ -288,6 +292,58 @@ test('a member that is out of service returns for reads and deletions if it is n
   await cluster.until(() => serves(follower) && hasAlarm());
   await cluster.settle(clientOf(follower).call(KV.methods.deleteRange, { key: KEY }));
   assert.deepEqual(await cluster.keysAt(follower), ['kept']);
+});
+
+test('a disk that hovers at the end of the reserve sends its clients away once', async () => {
+  const { cluster, follower } = await start();
+  for (let round = 0; round < 6; round++) {
+    follower.disk.freeBytes = (round % 2 === 0 ? 17 : 20) * MIB;
+    await cluster.run(4000);
+  }
+  assert.equal(cluster.log.filter((line) => line.includes('out of service')).length, 1);
+});
+
+test('with one member out of service and one stopped, puts are refused until that is back', async () => {
+  const { cluster, leader, follower, third, load, hasAlarm, fillSlowly } = await start();
+  await fillSlowly(follower);
+  load.isOn = false;
+  await cluster.run(1000);
+  third.kill();
+  await cluster.until(() => leader.server?.refusesPuts === true);
+  await assert.rejects(cluster.put('refused', leader), NO_SPACE);
+  third.start();
+  await cluster.until(() => {
+    assert.ok(!hasAlarm());
+    return serves(third) && leader.server?.refusesPuts === false;
+  });
+  await cluster.put('taken', leader);
+});
+
+test('if the leader has no room for the alarm, all members refuse puts and say so', async () => {
+  const { cluster, leader, follower, load, hasAlarm } = await start();
+  load.isOn = false;
+  await cluster.run(500);
+  for (const { disk } of [leader, follower]) disk.freeBytes = LAST_BYTES;
+  await cluster.until(() => cluster.machines.every(({ server }) => server?.refusesPuts));
+  for (const machine of cluster.machines)
+    await assert.rejects(cluster.put('no', machine), NO_SPACE);
+  assert.ok(!hasAlarm());
+  follower.disk.freeBytes = ROOMY_BYTES;
+  await cluster.until(() => cluster.machines.every(({ server }) => !server?.refusesPuts));
+  await cluster.put('taken', follower);
+});
+
+test('the alarm ends when a quorum has room, although the member that raised it is down', async () => {
+  const { cluster, leader, follower, load, hasAlarm } = await start();
+  load.isOn = false;
+  for (const { disk } of [leader, follower]) disk.freeBytes = 17 * MIB;
+  await cluster.until(hasAlarm);
+  await cluster.run(3000);
+  assert.equal(leader.server?.alarms.list(AlarmType.noSpace)[0]?.memberId, leader.server?.memberId);
+  leader.kill();
+  follower.disk.freeBytes = ROOMY_BYTES;
+  await cluster.run(10_000);
+  await cluster.put('taken', follower);
 });
 
 test('a member that is out of service counts as stopped for removals and for a new leader', async () => {

@@ -20,6 +20,7 @@ function problemOf(states: string, size = states.length): Promise<string | undef
       state: 'full',
       appliedIndex: 1,
       snapshotBytes: 0,
+      refusesPuts: false,
       isOutOfService: stateAt(url) === 'F',
     }),
     fact: fact as ClusterQueries['fact'],

@@ -50,11 +50,11 @@ test('it leaves service when it refuses a committed entry, and returns when it h
   assert.equal(rules.followerWork(leaving, measured(refusing)), 'deletion');
   const out = after(LEAVING_MS, refusing, leaving);
   assert.equal(out.state, 'out');
-  assert.equal(after(60_000, { freeMib: 20, hasCaughtUp: true }, out).state, 'out');
+  assert.equal(after(60_000, { freeMib: 47, hasCaughtUp: true }, out).state, 'out');
   const returning = after(60_000, { freeMib: 300 }, out);
   assert.equal(returning.state, 'returning');
   assert.equal(after(CHECK_MS, { freeMib: 300, hasCaughtUp: true }, returning).state, 'ample');
-  assert.equal(after(CHECK_MS, { freeMib: 30, hasCaughtUp: true }, returning).state, 'full');
+  assert.equal(after(CHECK_MS, { freeMib: 50, hasCaughtUp: true }, returning).state, 'full');
 });
 
 test('while it frees space, it leaves only if it takes no entry for seconds', () => {

@@ -13,6 +13,8 @@ import type { Quota } from '../state/quota.js';
 const CHECK_PERIOD_MS = 2000;
 /** The alarm of a member that cannot be reached is cleared after 5 minutes, if the leader has enough space. */
 const LOST_AFTER_CHECKS = (5 * 60_000) / CHECK_PERIOD_MS;
+/** An alarm for full disks is not about its member alone. It ends after so many checks without it. */
+const ABSENT_AFTER_CHECKS = 1;
 /** A request to raise the alarm may be applied this long after its timeout. */
 const RAISED_WITHIN_MS = 60_000;
 /**
@@ -25,7 +27,9 @@ export interface SpaceAlarmDependencies {
   readonly alarms: Pick<Alarms, 'isRaised' | 'has' | 'list'>;
   readonly cluster: Pick<Cluster, 'isRemoved' | 'member'>;
   readonly driver: Pick<RaftDriver, 'isLeader'>;
+  /** Without the members that are out of service. */
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
+  readonly service?: { readonly isOut: boolean };
   readonly quota: Quota;
   readonly disks: { readonly lacksQuorum: boolean };
   readonly requests: Pick<OwnRequests, 'raiseAlarm' | 'endAlarm'>;
@@ -46,6 +50,10 @@ export class SpaceAlarm {
   readonly #dependencies: SpaceAlarmDependencies;
   readonly #checks: BusyInterval;
   #isChecking = false;
+  /** Whether this member has seen that full disks left no quorum, during the present alarm. */
+  #isForDisks = false;
+  /** A member that is out of service never applies the end of its alarm, and asks for it only once. */
+  #hasEndedWhileOut = false;
   #raising: Promise<unknown> | undefined;
   /** Whether an alarm with this member's id may be one that it has raised itself, in this run or an earlier one. */
   #mayBeOwn = true;
@@ -58,6 +66,7 @@ export class SpaceAlarm {
     this.#memberId = memberId;
     this.#dependencies = dependencies;
     this.#checks = new BusyInterval(dependencies.clock, CHECK_PERIOD_MS, () => {
+      this.#noteCause();
       this.#countLost();
       void this.#check();
       return this.#hasWork || dependencies.clock.nowMs() < this.#expectedUntilMs;
@@ -69,6 +78,7 @@ export class SpaceAlarm {
    * and after a start with a larger quota a full store may have enough space.
    */
   update(): void {
+    this.#noteCause();
     if (this.#hasWork) this.#checks.wake();
   }
 
@@ -119,8 +129,13 @@ export class SpaceAlarm {
     return ids.filter((id) => cluster.isRemoved(id) || this.#isLost(id));
   }
 
+  #noteCause(): void {
+    this.#isForDisks = this.#hasWork && (this.#isForDisks || this.#dependencies.disks.lacksQuorum);
+  }
+
   #isLost(id: bigint): boolean {
-    const isDown = (this.#lostChecks.get(id) ?? 0) > LOST_AFTER_CHECKS;
+    const checks = this.#isForDisks ? ABSENT_AFTER_CHECKS : LOST_AFTER_CHECKS;
+    const isDown = (this.#lostChecks.get(id) ?? 0) > checks;
     return isDown && this.#dependencies.driver.isLeader && !this.#isRaised && this.#hasEnoughRoom;
   }
 
@@ -164,8 +179,10 @@ export class SpaceAlarm {
   }
 
   async #endOwnAlarm(): Promise<void> {
-    const { quota, requests, logger } = this.#dependencies;
+    const { quota, requests, service, logger } = this.#dependencies;
     if (!this.#isRaised || !this.#hasEnoughRoom || this.#mustKeepAlarms || !this.#mayBeOwn) return;
+    if (this.#hasEndedWhileOut && service?.isOut) return;
+    this.#hasEndedWhileOut = service?.isOut === true;
     logger.info('there is enough space again, clearing the NOSPACE alarm', {
       'size-bytes': quota.usedBytes,
       'quota-size-bytes': quota.limitBytes,

@@ -59,9 +59,8 @@ export class DiskRoom implements AppendRoom {
     if (this.#recentBytes > 0) this.#promises.push({ lastIndex, sizeBytes: this.#recentBytes });
     this.#recentBytes = 0;
     // This comes before the measurement, so that no entry is missing from both. A new leader may have shortened the log.
-    this.#promises = this.#promises.filter(
-      (each) => Math.min(each.lastIndex, lastIndex) > consistentIndex,
-    );
+    const isPending = (index: number): boolean => Math.min(index, lastIndex) > consistentIndex;
+    this.#promises = this.#promises.filter((each) => isPending(each.lastIndex));
     [this.#storeSpace, this.#walSpace] = await Promise.all([
       spaceIn(disk, storeDirectory),
       spaceIn(disk, walDirectory),

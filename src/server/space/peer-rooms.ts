@@ -18,7 +18,6 @@ export interface PeerRoomsDependencies {
   readonly cluster: Pick<Cluster, 'members'>;
   readonly queries: Pick<ClusterQueries, 'room'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
-  readonly service: { readonly isOut: boolean };
   readonly driver: Pick<RaftDriver, 'matchIndex' | 'reportedIndex'>;
   readonly holds: Pick<LogHolds, 'lowest'>;
   readonly storage: { oldestIndex(): number };
@@ -37,6 +36,8 @@ interface Known {
 
 /** What the other members say about their disks, and how much of the WAL they need. Nobody asks while all have room. */
 export class PeerRooms {
+  /** The others ask back. */
+  wantsToBeAsked = false;
   readonly #dependencies: PeerRoomsDependencies;
   readonly #known = new Map<bigint, Known>();
   #askedMs = -Infinity;
@@ -57,12 +58,12 @@ export class PeerRooms {
   }
 
   async #askOne({ id, peerUrls }: Member): Promise<void> {
-    const { queries, driver, service } = this.#dependencies;
+    const { queries, driver } = this.#dependencies;
     const known = this.#knownOf(id);
     if (known.isAsked) return;
     known.isAsked = true;
     try {
-      known.report = (await queries.room(peerUrls, service.isOut)) ?? OF_ETCD;
+      known.report = (await queries.room(peerUrls, this.wantsToBeAsked)) ?? OF_ETCD;
       this.#note(known, known.report.appliedIndex ?? driver.matchIndex(id));
     } catch {
       delete known.report;
@@ -94,10 +95,8 @@ export class PeerRooms {
   /** Until it answers, a member may need all of the log. */
   #knownOf(id: bigint): Known {
     const { clock, storage } = this.#dependencies;
-    const known = this.#known.get(id) ?? {
-      index: storage.oldestIndex() - 1,
-      movedMs: clock.nowMs(),
-    };
+    const index = storage.oldestIndex() - 1;
+    const known = this.#known.get(id) ?? { index, movedMs: clock.nowMs() };
     this.#known.set(id, known);
     return known;
   }

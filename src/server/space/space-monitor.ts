@@ -54,16 +54,17 @@ export class SpaceMonitor {
     this.#startCheck();
   }
 
-  /** Only a member that is short of room asks. A leader asks back, and so do all if the other is out of service. */
-  answer(isAskerOut: boolean): RoomReport {
+  /** Only a member that is short of room asks. A leader asks back, and so do all at its request. */
+  answer(asksBack: boolean): RoomReport {
     const { driver, backend, room, others, service } = this.#dependencies;
-    if (driver.isLeader || isAskerOut) others.ask();
+    if (driver.isLeader || asksBack) others.ask();
     if (driver.isLeader) this.#checks.wake();
     return {
       state: rules.STATES[this.#standing.state].room,
       appliedIndex: backend.consistentIndex,
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
+      refusesPuts: this.#standing.isAlarmOverdue,
     };
   }
 
@@ -76,13 +77,12 @@ export class SpaceMonitor {
     return this.#standing.noQuorumMs > 0;
   }
 
-  /** Why puts are refused, which etcd's error does not say. A leader that cannot log the alarm acts as if it had. */
+  /** Why puts are refused, which etcd's error does not say. */
   get explanation(): string | undefined {
-    const { owner, driver, room } = this.#dependencies;
-    const { state, noQuorumMs } = this.#standing;
-    if (noQuorumMs === 0) return undefined;
-    const isOverdue = noQuorumMs > rules.PATIENCE_MS || room.measuredFor('alarm') <= 0;
-    if (!owner.hasAlarm() && !(driver.isLeader && isOverdue)) return undefined;
+    const { owner, others } = this.#dependencies;
+    const { state, isAlarmOverdue } = this.#standing;
+    const isRefused = isAlarmOverdue || others.all.some((other) => other.refusesPuts);
+    if (!this.lacksQuorum || !(isRefused || owner.hasAlarm())) return undefined;
     return state === 'full' ? "this member's disk is full" : 'the disks of other members are full';
   }
 
@@ -127,10 +127,11 @@ export class SpaceMonitor {
     room.quorumBytes = driver.isLeader ? rules.underWayBytes(now) : Infinity;
     const isShort = room.leftFor('put') <= 0 || now.wantedBytes > 0 || this.isFull;
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
+    others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;
     if (isShort || isAnyTight || owner.hasAlarm()) others.ask();
     if (driver.isLeader && isShort && !this.lacksQuorum)
       owner.handOver(rules.successors(standing, now));
-    if (driver.isLeader && this.lacksQuorum && now.roomFor('alarm') > 0) owner.spaceExceeded();
+    if (rules.raisesAlarm(standing, now)) owner.spaceExceeded();
     writes.retry(this, standing.stuckMs >= rules.FULL_AFTER_MS);
     driver.process();
     if (!isShort && !this.lacksQuorum && writes.count === 0) return;

@@ -36,7 +36,7 @@ export interface Measurements {
   /** A linearizable read has succeeded since the member began to return. */
   readonly hasCaughtUp: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
-  /** The other voters that are in service. */
+  /** The other voters that can be reached. */
   readonly others: readonly (Partial<RoomReport> & { readonly id: bigint })[];
   /** 1 if a witness lets either of two go on alone. */
   readonly quorumSize: number;
@@ -52,6 +52,8 @@ export const START = {
   leavingMs: 0,
   /** Full disks leave no quorum for puts. */
   noQuorumMs: 0,
+  /** A leader that cannot log the alarm acts as if it had. */
+  isAlarmOverdue: false,
 };
 export type Standing = Readonly<typeof START>;
 
@@ -72,7 +74,9 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
   const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
-  return { state, stuckMs, refusedIndex, refusedMs, leavingMs, noQuorumMs };
+  const isAlarmOverdue =
+    role === 'leader' && noQuorumMs > (now.roomFor('alarm') > 0 ? PATIENCE_MS : 0);
+  return { state, stuckMs, refusedIndex, refusedMs, leavingMs, noQuorumMs, isAlarmOverdue };
 }
 
 const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
@@ -84,7 +88,7 @@ function stateOf(last: Standing, now: Measurements): SpaceState {
     const waitMs = isExhausted && !now.isFreeing ? 5 * CHECK_MS : PATIENCE_MS;
     if (isInService(last.state) && last.refusedMs >= waitMs) return 'leaving';
     if (last.state === 'leaving') return last.leavingMs < LEAVING_MS ? 'leaving' : 'out';
-    const mayReturn = now.refusedIndex === 0 && (now.roomFor('catchUp') > 0 || last.noQuorumMs > 0);
+    const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
     if (!isInService(last.state) && !mayReturn) return 'out';
     if (!isInService(last.state) && !now.hasCaughtUp) return 'returning';
   }
@@ -96,6 +100,15 @@ function stateOf(last: Standing, now: Measurements): SpaceState {
   return now.isAmple ? 'ample' : 'tight';
 }
 
+const othersInService = ({ others }: Measurements): Measurements['others'] =>
+  others.filter((other) => !other.isOutOfService);
+
+/** An alarm that nobody can commit would wait in the log, and refuse puts when a stopped member is back. */
+export function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
+  const canCommit = now.roomFor('alarm') > 0 && othersInService(now).length + 1 >= now.quorumSize;
+  return now.role === 'leader' && noQuorumMs > 0 && canCommit;
+}
+
 /** How far a follower takes puts that are not known to be committed. */
 export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
   // It gives the leader time for the alarm. Then it uses its reserve, because only a later entry can help it.
@@ -105,16 +118,18 @@ export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Meas
 }
 
 /** The alarm and the deletions follow the puts in the log. So those may take only a part of a quorum's reserves. */
-export function underWayBytes({ others, quorumSize }: Measurements): number {
-  const reserves = others.map(({ state = 'ample', snapshotBytes = 0 }) =>
+export function underWayBytes(now: Measurements): number {
+  const reserves = othersInService(now).map(({ state = 'ample', snapshotBytes = 0 }) =>
     state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
   );
-  return (reserves.sort((a, b) => Number(a < b) - Number(a > b))[quorumSize - 2] ?? Infinity) / 4;
+  return (
+    (reserves.sort((a, b) => Number(a < b) - Number(a > b))[now.quorumSize - 2] ?? Infinity) / 4
+  );
 }
 
 /** Those to whom a leader that is short of room may hand over: a quorum that is better off, or none. */
 export function successors({ state }: Standing, now: Measurements): bigint[] {
-  const betterOff = now.others.filter(({ state: other = 'full', snapshotBytes = 0 }) => {
+  const betterOff = othersInService(now).filter(({ state: other = 'full', snapshotBytes = 0 }) => {
     if (now.wantedBytes > 0) return other !== 'full' && snapshotBytes > now.wantedBytes;
     return other === 'ample' ? state !== 'ample' : other === 'tight' && state === 'full';
   });

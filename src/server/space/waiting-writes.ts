@@ -19,13 +19,8 @@ export interface WaitingWritesDependencies {
   readonly alarms: Pick<Alarms, 'isRaised'>;
 }
 
-/** The cluster's room for puts. An alarm may come or end between two checks. */
-interface Verdict {
-  readonly lacksQuorum: boolean;
-  /** Set while puts are refused. */
-  readonly explanation?: string | undefined;
-}
-
+/** The cluster's room for puts, which are refused while there is an explanation. That may change between two checks. */
+type Verdict = { readonly lacksQuorum: boolean; readonly explanation?: string | undefined };
 type PricedWrite = Write & { readonly cost: Cost };
 
 /**
@@ -125,9 +120,8 @@ export class WaitingWrites implements WriteRoom {
   /** Only the log can answer another member's put: the alarm refuses it there, or the next leader decides. */
   #isLeftToLog({ refuse, cost }: PricedWrite): boolean {
     const { room, driver, alarms } = this.#dependencies;
-    if (refuse !== undefined) return false;
-    if (!driver.isLeader) return true;
-    return alarms.isRaised(AlarmType.noSpace) && cost.sizeBytes <= room.leftFor('deletion');
+    const fits = alarms.isRaised(AlarmType.noSpace) && cost.sizeBytes <= room.leftFor('deletion');
+    return refuse === undefined && (fits || !driver.isLeader);
   }
 
   #keep(write: PricedWrite): void {
