@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Clock, nextTurn } from '../base/clock.js';
-import { EtcdError } from '../base/errors.js';
+import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
 import { formatBytes } from '../base/go/bytes.js';
 import { formatDuration } from '../base/go/duration.js';
 import { Semaphore } from '../base/semaphore.js';
@@ -33,6 +33,13 @@ const PATIENCE_CHECK_MS = 1000;
  * long is disconnected, if the disk has no room to rewrite beside it.
  */
 export const STALLED_MS = 60_000;
+
+/** Otherwise the member would go out of service, which ends the snapshot too. */
+const roomNeededError = (): RpcError =>
+  new RpcError(
+    GrpcCode.unavailable,
+    'the snapshot keeps disk space that this member needs: free space, or ask another member',
+  );
 
 /** The parts of a member that a snapshot needs: its state, and the version of the storage format. */
 export type SnapshotSource = {
@@ -133,6 +140,7 @@ class SnapshotCall implements StreamReceiver {
   /** Resolves when the next message may be sent; rejects when the client is gone. */
   async #send(message: Omit<SnapshotResponse, 'header'>): Promise<void> {
     this.#closed.signal.throwIfAborted();
+    if (this.#dependencies.server.backend.space.isNeededBack) throw roomNeededError();
     const hasRoom = this.#call.write(SnapshotResponse.encode(message));
     // If this write ended the call, `drained` will never be called.
     this.#closed.signal.throwIfAborted();
@@ -150,11 +158,12 @@ class SnapshotCall implements StreamReceiver {
    * disconnected, and so is one that has stopped reading while the disk is nearly full.
    */
   async #waitForClient(): Promise<void> {
-    const { clock, places } = this.#dependencies;
+    const { server, clock, places } = this.#dependencies;
     const startMs = clock.nowMs();
     const stopChecking = clock.setInterval(() => {
       const isSlow = clock.nowMs() - startMs >= this.#patienceMs;
-      if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
+      if (server.backend.space.isNeededBack) this.#call.end(roomNeededError());
+      else if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
       else if (clock.nowMs() - startMs >= STALLED_MS) void this.#endIfDiskIsLow();
     }, PATIENCE_CHECK_MS);
     await new Promise<void>((resolve) => {

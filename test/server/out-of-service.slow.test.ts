@@ -5,6 +5,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { Findings } from '../../src/findings/index.js';
 import {
   KV,
+  Maintenance,
   Cluster as Members,
   Watch,
   WatchRequest,
@@ -292,6 +293,26 @@ test('a member that is out of service returns for reads and deletions if it is n
   await cluster.until(() => serves(follower) && hasAlarm());
   await cluster.settle(clientOf(follower).call(KV.methods.deleteRange, { key: KEY }));
   assert.deepEqual(await cluster.keysAt(follower), ['kept']);
+});
+
+test('a snapshot that keeps the space of a member ends before the member would leave', async () => {
+  const { cluster, follower, watches, clientOf } = await start();
+  const large = { key: Buffer.from('large'), value: Buffer.alloc(200_000) };
+  await cluster.settle(clientOf(follower).call(KV.methods.put, large));
+  let reason = '';
+  const stream = clientOf(follower).open(Maintenance.methods.snapshot.path, {
+    take() {},
+    ended(text) {
+      reason = text;
+      follower.disk.freeBytes = ROOMY_BYTES;
+    },
+  });
+  stream?.stopReading();
+  stream?.send(Buffer.alloc(0));
+  follower.disk.freeBytes = 17 * MIB;
+  await cluster.run(8000);
+  assert.match(reason, /keeps disk space/);
+  assert.ok(watches.every(({ ends }) => ends === 0));
 });
 
 test('a disk that hovers at the end of the reserve sends its clients away once', async () => {

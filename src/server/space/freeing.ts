@@ -26,16 +26,19 @@ export interface FreeingDependencies {
 export function freeing(maxWals: number, dependencies: FreeingDependencies): () => boolean {
   const { room, store, backend } = dependencies;
   let freedAt = '';
+  let readers = 0;
   return () => {
     const isShrinking = maxWals > 0 && freeWal(dependencies);
-    const isFreeing = isShrinking || store.isFreeing || backend.space.rewritingBytes > 0;
+    const hasReaderEnded = backend.openViewCount < readers;
+    const isAtWork = store.isFreeing || backend.space.rewritingBytes > 0 || hasReaderEnded;
+    readers = backend.openViewCount;
     const leftBytes = room.measuredFor('optional') - backend.space.wantedBytes;
     const steps = Math.ceil(leftBytes / ROOM_STEP_BYTES);
     // Each attempt counts all keys, so there is none while nothing has changed.
-    const circumstances = `${steps} ${backend.openViewCount}`;
+    const circumstances = `${steps} ${readers}`;
     if (steps > 0 || (circumstances !== freedAt && store.freeSpace())) freedAt = circumstances;
     offerSnapshots(dependencies);
-    return isFreeing;
+    return isShrinking || isAtWork;
   };
 }
 

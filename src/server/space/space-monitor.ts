@@ -36,12 +36,11 @@ export class SpaceMonitor {
   #busyUntilMs = 0;
 
   constructor(maxWals: number, dependencies: SpaceMonitorDependencies) {
-    const { scope } = dependencies;
     this.#dependencies = dependencies;
     this.#free = freeing(maxWals, dependencies);
-    this.#checks = new BusyInterval(scope, rules.CHECK_MS, () => {
+    this.#checks = new BusyInterval(dependencies.scope, rules.CHECK_MS, () => {
       this.#startCheck();
-      return scope.nowMs() < this.#busyUntilMs;
+      return dependencies.scope.nowMs() < this.#busyUntilMs;
     });
   }
 
@@ -102,6 +101,7 @@ export class SpaceMonitor {
     if (writes.wantedBytes > 0 && backend.space.wantedBytes === 0)
       logger.warn('a request or the end of a lease is too large for the free disk space');
     backend.space.wantedBytes = Math.max(room.refusedBytes, writes.wantedBytes);
+    backend.space.isNeededBack = this.#standing.refusedMs >= rules.FULL_AFTER_MS;
     const appliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
     return {
       roomFor: (work) => room.measuredFor(work),
@@ -129,9 +129,8 @@ export class SpaceMonitor {
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;
     if (isShort || isAnyTight || owner.hasAlarm()) others.ask();
-    if (driver.isLeader && isShort && !this.lacksQuorum)
-      owner.handOver(rules.successors(standing, now));
     if (rules.raisesAlarm(standing, now)) owner.spaceExceeded();
+    else if (driver.isLeader && isShort) owner.handOver(rules.successors(standing, now));
     writes.retry(this, standing.stuckMs >= rules.FULL_AFTER_MS);
     driver.process();
     if (!isShort && !this.lacksQuorum && writes.count === 0) return;

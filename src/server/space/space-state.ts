@@ -47,6 +47,7 @@ export const START = {
   state: 'ample' as SpaceState,
   /** No room for puts, not counting the time of freeing. */
   stuckMs: 0,
+  /** It refuses this very entry. */
   refusedIndex: 0,
   refusedMs: 0,
   leavingMs: 0,
@@ -63,7 +64,8 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
   const isRefusing = refusedIndex > 0 && refusedIndex === last.refusedIndex;
   const refusedMs = isRefusing ? last.refusedMs + CHECK_MS : 0;
-  const state = stateOf({ ...last, stuckMs, refusedMs }, now);
+  const timed = { ...last, stuckMs, refusedIndex, refusedMs };
+  const state = stateOf(timed, now);
   const leaves = isInService(last.state) && !isInService(state);
   invariant(!leaves || isRefusing, 'only a member that refuses committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
@@ -74,18 +76,18 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
   const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
-  const isAlarmOverdue =
-    role === 'leader' && noQuorumMs > (now.roomFor('alarm') > 0 ? PATIENCE_MS : 0);
-  return { state, stuckMs, refusedIndex, refusedMs, leavingMs, noQuorumMs, isAlarmOverdue };
+  const isAlarmOverdue = role === 'leader' && noQuorumMs > (canLogAlarm(now) ? PATIENCE_MS : 0);
+  return { ...timed, state, leavingMs, noQuorumMs, isAlarmOverdue };
 }
 
 const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
+const canLogAlarm = ({ roomFor }: Measurements): boolean => roomFor('alarm') > 0;
 export const takesPuts = (state: SpaceState): boolean => state === 'ample' || state === 'tight';
 
 function stateOf(last: Standing, now: Measurements): SpaceState {
   const isExhausted = last.stuckMs >= FULL_AFTER_MS;
   if (now.role !== 'leader') {
-    const waitMs = isExhausted && !now.isFreeing ? 5 * CHECK_MS : PATIENCE_MS;
+    const waitMs = isExhausted && !now.isFreeing && !now.hasReader ? 5 * CHECK_MS : PATIENCE_MS;
     if (isInService(last.state) && last.refusedMs >= waitMs) return 'leaving';
     if (last.state === 'leaving') return last.leavingMs < LEAVING_MS ? 'leaving' : 'out';
     const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
@@ -105,7 +107,7 @@ const othersInService = ({ others }: Measurements): Measurements['others'] =>
 
 /** An alarm that nobody can commit would wait in the log, and refuse puts when a stopped member is back. */
 export function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
-  const canCommit = now.roomFor('alarm') > 0 && othersInService(now).length + 1 >= now.quorumSize;
+  const canCommit = canLogAlarm(now) && othersInService(now).length + 1 >= now.quorumSize;
   return now.role === 'leader' && noQuorumMs > 0 && canCommit;
 }
 
@@ -122,9 +124,8 @@ export function underWayBytes(now: Measurements): number {
   const reserves = othersInService(now).map(({ state = 'ample', snapshotBytes = 0 }) =>
     state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
   );
-  return (
-    (reserves.sort((a, b) => Number(a < b) - Number(a > b))[now.quorumSize - 2] ?? Infinity) / 4
-  );
+  reserves.sort((a, b) => Number(a < b) - Number(a > b));
+  return (reserves[now.quorumSize - 2] ?? Infinity) / 4;
 }
 
 /** Those to whom a leader that is short of room may hand over: a quorum that is better off, or none. */

@@ -84,8 +84,7 @@ export class WaitingWrites implements WriteRoom {
     let promisedBytes = 0;
     const reason = this.#verdict.explanation;
     for (const write of writes) {
-      const verdict =
-        batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason !== undefined) : 'wait';
+      const verdict = batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason) : 'wait';
       if (verdict === 'go' || (verdict === 'full' && this.#isLeftToLog(write))) {
         const sizeBytes = driver.isLeader ? write.cost.sizeBytes : 0;
         room.promise(sizeBytes);
@@ -104,9 +103,9 @@ export class WaitingWrites implements WriteRoom {
     }
   }
 
-  #decide({ sizeBytes, work }: Cost, isRefused: boolean): 'go' | 'wait' | 'full' | 'too large' {
+  #decide({ sizeBytes, work }: Cost, refusal?: string): 'go' | 'wait' | 'full' | 'too large' {
     const { room, driver } = this.#dependencies;
-    if (work === 'put' && isRefused) return 'full';
+    if (work === 'put' && refusal !== undefined) return 'full';
     if (work === undefined || !driver.isLeader) return 'go';
     // A put may begin at the border of its room, or small ones would keep a large one out for ever.
     if (work === 'put' && (this.#verdict.lacksQuorum || room.leftFor('put') <= 0)) return 'wait';

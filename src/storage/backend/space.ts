@@ -45,6 +45,8 @@ export class KeyBucketSpace {
   promisedBytes = 0;
   /** What the owner waits for beyond the usual room. */
   wantedBytes = 0;
+  /** The owner is about to go out of service for lack of room, so clients must not keep tables any longer. */
+  isNeededBack = false;
   #rewritingBytes = 0;
   /** The budget has room for one rewrite at a time. */
   readonly #rewriter = new Semaphore(1);
