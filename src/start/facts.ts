@@ -52,7 +52,7 @@ export interface WholeDirectory {
   readonly forceOnce: 'none' | 'current' | 'outdated';
   /** Set if an earlier start has refused the same settings to force. */
   readonly forceRefusal?: ForceRefusal | undefined;
-  /** `--force-new-cluster` in its last run: `set` or `unset`. Undefined if that was an etcd's, or kvorum 0.4's. */
+  /** `--force-new-cluster` in its last run: `set` or `unset`. An etcd or a kvorum 0.4 does not record that. */
   readonly lastForceFlag?: string | undefined;
   readonly address?: ChangedAddress | undefined;
 }

@@ -337,8 +337,7 @@ function planWithData(
       'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
   );
   // Only a flag that somebody has just set may discard newer writes.
-  const mayAct = lastForceFlag === 'unset' || (lastForceFlag !== 'set' && !isBehind);
-  if (successor || earlier === 'overtaken' || !mayAct)
+  if (successor || earlier === 'overtaken' || lastForceFlag !== 'unset')
     return { ...refusal, forceRefusal: 'overtaken' };
   return { ...refusal, forceRefusal: isBehind ? 'behind' : 'beside-quorum' };
 }

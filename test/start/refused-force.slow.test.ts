@@ -137,30 +137,25 @@ for (const [absence, begin] of Object.entries(ABSENCES)) {
   });
 }
 
-test('… nor if nobody had written yet when it was refused', async () => {
-  const cluster = await grownAfterForce();
-  const { a, b, c } = cluster;
-  await cluster.run(1000);
-  await cluster.settle(a.stop());
-  a.start();
-  await cluster.until(() => !a.isAlive);
-  await cluster.run(5000);
-  await cluster.put('new', b);
-  for (const other of [b, c]) other.kill();
-  await assertWaitsOrExits(cluster, a, 100);
-});
-
-test('… nor if an earlier version has run with it', async () => {
-  const cluster = await grownAfterForce();
-  const { a, b, c } = cluster;
-  await cluster.settle(a.stop());
-  await cluster.settle(
-    a.runCommand('snapshot salvage', ({ disk }) => disk.remove(layoutOf(DATA_DIR).forceFlagFile)),
-  );
-  await refuse(cluster);
-  for (const other of [b, c]) other.kill();
-  await assertWaitsOrExits(cluster, a, 100);
-});
+for (const version of ['this', 'an earlier']) {
+  test(`… nor if ${version} version has run with it, and nobody had written yet when it was refused`, async () => {
+    const cluster = await grownAfterForce();
+    const { a, b, c } = cluster;
+    await cluster.run(1000);
+    await cluster.settle(a.stop());
+    const { forceFlagFile } = layoutOf(DATA_DIR);
+    if (version !== 'this')
+      await cluster.settle(
+        a.runCommand('snapshot salvage', ({ disk }) => disk.remove(forceFlagFile)),
+      );
+    a.start();
+    await cluster.until(() => !a.isAlive);
+    await cluster.run(5000);
+    await cluster.put('new', b);
+    for (const other of [b, c]) other.kill();
+    await assertWaitsOrExits(cluster, a, 100);
+  });
+}
 
 test('a flag that was set from the first start on is left over, too, and the printed token overrides that', async () => {
   const cluster = await serving({ server: { forceNewCluster: true } });
