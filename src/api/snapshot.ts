@@ -27,7 +27,7 @@ export const MAX_WAITING = 16;
 export const PATIENCE_MS = 10_000;
 /** … plus this much for each message that it has read: 128 KB/s in the long run. */
 const PATIENCE_PER_MESSAGE_MS = 250;
-const PATIENCE_CHECK_MS = 1000;
+const PATIENCE_CHECK_MS = 250;
 /**
  * An open snapshot keeps tables on disk that are deleted otherwise. So a client that has read nothing for this
  * long is disconnected, if the disk has no room to rewrite beside it.

@@ -304,7 +304,9 @@ test('a snapshot that keeps the space of a member ends before the member would l
     take() {},
     ended(text) {
       reason = text;
-      follower.disk.freeBytes = ROOMY_BYTES;
+      cluster.scheduler.after(800, () => {
+        follower.disk.freeBytes = ROOMY_BYTES;
+      });
     },
   });
   stream?.stopReading();

@@ -26,19 +26,16 @@ export interface FreeingDependencies {
 export function freeing(maxWals: number, dependencies: FreeingDependencies): () => boolean {
   const { room, store, backend } = dependencies;
   let freedAt = '';
-  let readers = 0;
   return () => {
     const isShrinking = maxWals > 0 && freeWal(dependencies);
-    const hasReaderEnded = backend.openViewCount < readers;
-    const isAtWork = store.isFreeing || backend.space.rewritingBytes > 0 || hasReaderEnded;
-    readers = backend.openViewCount;
+    const isFreeing = isShrinking || store.isFreeing || backend.space.rewritingBytes > 0;
     const leftBytes = room.measuredFor('optional') - backend.space.wantedBytes;
     const steps = Math.ceil(leftBytes / ROOM_STEP_BYTES);
     // Each attempt counts all keys, so there is none while nothing has changed.
-    const circumstances = `${steps} ${readers}`;
+    const circumstances = `${steps} ${backend.openViewCount}`;
     if (steps > 0 || (circumstances !== freedAt && store.freeSpace())) freedAt = circumstances;
     offerSnapshots(dependencies);
-    return isShrinking || isAtWork;
+    return isFreeing;
   };
 }
 

@@ -50,6 +50,8 @@ export const START = {
   /** It refuses this very entry. */
   refusedIndex: 0,
   refusedMs: 0,
+  /** A reader has kept tables meanwhile, so freeing gets all its time. */
+  hadReader: false,
   leavingMs: 0,
   /** Full disks leave no quorum for puts. */
   noQuorumMs: 0,
@@ -64,13 +66,14 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
   const isRefusing = refusedIndex > 0 && refusedIndex === last.refusedIndex;
   const refusedMs = isRefusing ? last.refusedMs + CHECK_MS : 0;
-  const timed = { ...last, stuckMs, refusedIndex, refusedMs };
+  const hadReader = now.hasReader || (isRefusing && last.hadReader);
+  const timed = { ...last, stuckMs, refusedIndex, refusedMs, hadReader };
   const state = stateOf(timed, now);
   const leaves = isInService(last.state) && !isInService(state);
   invariant(!leaves || isRefusing, 'only a member that refuses committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
-  // One that is out of service counts itself as full, so that it returns if it is needed.
-  const areFull = now.others.map((other) => other.state === 'full');
+  // One that is out of service counts as full, also to itself, so that it returns if it is needed.
+  const areFull = now.others.map((other) => other.state === 'full' || other.isOutOfService);
   if (role !== 'learner') areFull.push(!takesPuts(state));
   const withRoom = areFull.filter((isFull) => !isFull).length;
   const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
@@ -87,7 +90,7 @@ export const takesPuts = (state: SpaceState): boolean => state === 'ample' || st
 function stateOf(last: Standing, now: Measurements): SpaceState {
   const isExhausted = last.stuckMs >= FULL_AFTER_MS;
   if (now.role !== 'leader') {
-    const waitMs = isExhausted && !now.isFreeing && !now.hasReader ? 5 * CHECK_MS : PATIENCE_MS;
+    const waitMs = isExhausted && !now.isFreeing && !last.hadReader ? 5 * CHECK_MS : PATIENCE_MS;
     if (isInService(last.state) && last.refusedMs >= waitMs) return 'leaving';
     if (last.state === 'leaving') return last.leavingMs < LEAVING_MS ? 'leaving' : 'out';
     const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
