@@ -52,7 +52,7 @@ export interface StartDependencies {
    * The process is this member's alone. Only then may it wait for room on a full disk, and give LevelDB a path that
    * follows its directory: LevelDB tells the databases of a process's threads apart by their paths.
    */
-  readonly ownsProcess: boolean;
+  readonly ownsProcess?: boolean;
   /** Writes lines of the audit log (`--audit-log`); if undefined, there is no audit log. */
   readonly writeAudit: ((line: string) => void) | undefined;
   /** Completes the configuration once the sockets are open and their ports known. */
