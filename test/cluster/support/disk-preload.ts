@@ -54,12 +54,16 @@ const faulty =
     else call(descriptor, ...rest);
   };
 
+/** A member reaches its files through descriptors of their directories (`storage/held-disk.ts`). */
+const realPathOf = (path: string): string =>
+  path.replace(/^(\/proc\/self\/fd\/\d+)\/\./, (_, alias) => fs.readlinkSync(alias));
+
 const open: Open = (path, ...rest) => {
   const done = rest.pop() as Done;
   const opened: Done = (error, descriptor) => {
     if (error === null && descriptor !== undefined) {
       // The numbers of closed files are used again.
-      if (LOG_FILE.test(String(path))) logDescriptors.add(descriptor);
+      if (LOG_FILE.test(realPathOf(String(path)))) logDescriptors.add(descriptor);
       else logDescriptors.delete(descriptor);
     }
     done(error, descriptor);
