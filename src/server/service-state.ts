@@ -12,7 +12,7 @@ export class ServiceState {
   readonly #reads: Pick<LinearizableReads, 'wait'>;
   readonly #listeners: ((phase: ServicePhase) => void)[] = [];
   #phase: ServicePhase = 'serving';
-  #read: 'waiting' | 'answered' | undefined;
+  #read: { isAnswered: boolean } | undefined;
 
   constructor(dependencies: { logger: Logger; reads: Pick<LinearizableReads, 'wait'> }) {
     this.#logger = dependencies.logger;
@@ -32,16 +32,18 @@ export class ServiceState {
     this.#listeners.push(listener);
   }
 
-  /** Ask until it is true. Then a linearizable read that began at an earlier call has succeeded. */
-  hasCaughtUp(): boolean {
-    const read = this.#read;
-    this.#read = read === 'answered' ? undefined : 'waiting';
-    if (read === undefined) {
+  /** Ask at each check. True when a linearizable read has succeeded that began during the present return. */
+  hasCaughtUp(isReturning: boolean): boolean {
+    if (!isReturning) this.#read = undefined;
+    else if (this.#read === undefined) {
+      const read = { isAnswered: false };
+      this.#read = read;
       this.#reads.wait((error) => {
-        this.#read = error === null ? 'answered' : undefined;
+        if (error === null) read.isAnswered = true;
+        else if (this.#read === read) this.#read = undefined;
       });
     }
-    return read === 'answered';
+    return this.#read?.isAnswered === true;
   }
 
   set(phase: ServicePhase): void {

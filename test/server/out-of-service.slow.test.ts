@@ -217,6 +217,24 @@ test('a member whose write fails on a full disk waits for room, and starts again
   assert.ok((follower.server?.store.revision ?? 0) >= revision);
 });
 
+test('a member that had room for a moment does not return before it has caught up', async () => {
+  for (const roomMs of [60, 80, 110, 130, 160]) {
+    const { cluster, follower, load, fillSlowly } = await start();
+    await fillSlowly(follower);
+    await cluster.until(() => isOut(follower));
+    follower.disk.freeBytes = ROOMY_BYTES;
+    await cluster.run(roomMs);
+    follower.disk.freeBytes = LAST_BYTES;
+    await cluster.run(10_000);
+    assert.ok(isOut(follower));
+    const { revision } = load;
+    follower.disk.slownessMs = 500;
+    follower.disk.freeBytes = ROOMY_BYTES;
+    await cluster.until(() => serves(follower));
+    assert.ok((follower.server?.store.revision ?? 0) >= revision, `room for ${roomMs} ms`);
+  }
+});
+
 for (const [title, names, freeBytes, code] of [
   ['is alone', ['a'], LAST_BYTES, 'ENOSPC'],
   ['has room, but no inodes', ['a', 'b', 'c'], ROOMY_BYTES, 'ENOSPC'],

@@ -110,7 +110,7 @@ export class SpaceMonitor {
       isFreeing: this.#free(),
       hasReader: backend.openViewCount > 0,
       refusedIndex: room.takeRefusal(appliedIndex) ? driver.lastIndex + 1 : 0,
-      hasCaughtUp: this.#standing.state === 'returning' && service.hasCaughtUp(),
+      hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning'),
       ...owner.quorum(),
     };
   }
