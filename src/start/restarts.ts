@@ -88,7 +88,9 @@ export class Restarts implements Repairs {
   async #start<Member>(startOnce: () => Promise<Member>): Promise<Member> {
     for (;;) {
       try {
-        return await startOnce();
+        const member = await startOnce();
+        this.#lacksRoom = false;
+        return member;
       } catch (error) {
         await this.#pauseAfter(error);
       }
