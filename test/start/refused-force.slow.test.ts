@@ -137,6 +137,26 @@ for (const [absence, begin] of Object.entries(ABSENCES)) {
   });
 }
 
+test('… nor when the member starts again after a full disk, while the others are away', async () => {
+  const cluster = await grownAfterForce();
+  const { a, b, c } = cluster;
+  a.disk.freeBytes = 1;
+  a.disk.nextError = 'ENOSPC';
+  cluster.put('fails', a).catch(() => {});
+  await cluster.until(() => a.server === undefined);
+  await cluster.run(5000);
+  await cluster.put('new', b);
+  for (const other of [b, c]) other.kill();
+  a.disk.freeBytes = 1e12;
+  await cluster.run(60_000);
+  assert.equal(a.server?.cluster.memberCount, 3);
+  await start(cluster, a, b, c);
+  assert.ok((await cluster.keysAt(a)).includes('new'));
+  await refuse(cluster);
+  for (const other of [b, c]) other.kill();
+  await assertWaitsOrExits(cluster, a, 100);
+});
+
 for (const version of ['this', 'an earlier']) {
   test(`… nor if ${version} version has run with it, and nobody had written yet when it was refused`, async () => {
     const cluster = await grownAfterForce();
