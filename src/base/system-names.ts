@@ -19,7 +19,7 @@ interface Settings {
   readonly serverCount: number;
 }
 
-/** How to ask the name servers. The signal is aborted when the caller no longer waits. */
+/** How to ask the name servers. The signal is aborted when the caller stops waiting. */
 export type Asking = Pick<Settings, 'timeoutMs' | 'attempts'> & { readonly signal: AbortSignal };
 
 /** What the operating system offers. */

@@ -26,7 +26,7 @@ export interface HeldDiskDependencies {
 /** `name` changes the path's entry in its parent directory; `measure` concerns only the file system. */
 type Use = 'measure' | 'read' | 'write' | 'name';
 
-/** The member's files are no longer where it can reach them. To its callers, they do not exist. */
+/** The member's files are out of its reach. To its callers, they do not exist. */
 class FilesGoneError extends Error {
   readonly code = 'ENOENT';
 }
