@@ -86,12 +86,10 @@ export interface MemberLayout {
    * time, which must not force a later start.
    */
   readonly removedMark: string;
-  /** A copy of the timeline's record, and when the log last got a client's write. It may be deleted. */
+  /** A copy of the timeline's record, and whether the last run had `--force-new-cluster`. It may be deleted. */
   readonly timelineFile: string;
   /** The settings to force that a start has refused, and why. */
   readonly forceRefusedMark: string;
-  /** Whether `--force-new-cluster` was `set` or `unset` when the member last ran. */
-  readonly forceFlagFile: string;
   /** What a member without data has learned of its cluster. */
   readonly knownClusterFile: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
@@ -130,7 +128,6 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     removedMark: join(memberDirectory, 'removed'),
     timelineFile: join(memberDirectory, 'timeline'),
     forceRefusedMark: join(memberDirectory, 'force-refused'),
-    forceFlagFile: join(memberDirectory, 'force-flag'),
     knownClusterFile: join(memberDirectory, 'known-cluster'),
     passwordRequest: join(memberDirectory, 'root-password.request'),
     passwordAnswer: join(memberDirectory, 'root-password.answer'),

@@ -52,8 +52,8 @@ export interface WholeDirectory {
   readonly forceOnce: 'none' | 'current' | 'outdated';
   /** Set if an earlier start has refused the same settings to force. */
   readonly forceRefusal?: ForceRefusal | undefined;
-  /** `--force-new-cluster` in its last run: `set` or `unset`. An etcd or a kvorum 0.4 does not record that. */
-  readonly lastForceFlag?: string | undefined;
+  /** Its last run is known to have been without `--force-new-cluster`. */
+  readonly ranWithoutForce?: boolean | undefined;
   readonly address?: ChangedAddress | undefined;
 }
 

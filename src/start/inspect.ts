@@ -36,6 +36,7 @@ import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, removeForeignMark, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
+import { readTimelineFile } from './timeline-file.js';
 
 export interface OpenBackend {
   readonly backend: Backend;
@@ -198,7 +199,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       outdatedBy: exclusion || undefined,
       forceToken: unusedForceToken(options, log.storage, state.store.revision),
       forceRefusal: FORCE_REFUSALS.find((refusal) => refusalMark(refusal, options) === refused),
-      lastForceFlag: await readMark(layout.forceFlagFile, start),
+      ranWithoutForce: (await readTimelineFile(start))?.ranWithoutForce,
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:
@@ -217,7 +218,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
 const MAX_MARK_BYTES = 65_536;
 
 /** A mark that cannot be read counts as an empty one. */
-export async function readMark(path: string, { disk }: Start): Promise<string | undefined> {
+async function readMark(path: string, { disk }: Start): Promise<string | undefined> {
   if (!(await disk.exists(path))) return undefined;
   const bytes = await readWholeFile(disk, path, MAX_MARK_BYTES).catch(() => []);
   return Buffer.from(bytes).toString();

@@ -11,7 +11,7 @@ import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { refusalMark } from './force-token.js';
-import { closeDirectory, type Inspected, inspect, type OpenFiles, readMark } from './inspect.js';
+import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspect.js';
 import { type PlanKind, planStart, type StartPlan } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
@@ -134,7 +134,6 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     for (const path of [layout.initialRestore, layout.scratchDirectory]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
-    await recordForceFlag(start);
     if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);
     const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapDirectory, disk), log, {
       disk,
@@ -163,14 +162,6 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     await log.wal.close().catch(() => {});
     throw error;
   }
-}
-
-/** Lets a later start tell a forgotten `--force-new-cluster` from one that was just set. */
-async function recordForceFlag(start: Start): Promise<void> {
-  const { flags, layout, disk } = start;
-  const flag = flags.isForced ? 'set' : 'unset';
-  if ((await readMark(layout.forceFlagFile, start)) !== flag)
-    await writeSmallFile(disk, layout.forceFlagFile, flag);
 }
 
 /**

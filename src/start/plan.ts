@@ -320,7 +320,7 @@ function planWithData(
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
     : `${count}, so the cluster has a quorum`;
-  const { forceRefusal: earlier = 'beside-quorum', lastForceFlag } = directory;
+  const { forceRefusal: earlier = 'beside-quorum', ranWithoutForce } = directory;
   const isBehind = earlier !== 'beside-quorum' || peers.some(({ isAhead }) => isAhead);
   if (!flags.isForced) {
     // A token is for one loss of the quorum and may stay set, so it must not keep the member out.
@@ -337,7 +337,7 @@ function planWithData(
       'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
   );
   // Only a flag that somebody has just set may discard newer writes.
-  if (successor || earlier === 'overtaken' || lastForceFlag !== 'unset')
+  if (successor || earlier === 'overtaken' || !ranWithoutForce)
     return { ...refusal, forceRefusal: 'overtaken' };
   return { ...refusal, forceRefusal: isBehind ? 'behind' : 'beside-quorum' };
 }

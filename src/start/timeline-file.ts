@@ -12,9 +12,14 @@ const MAX_FILE_BYTES = 1 << 20;
 export interface SavedTimeline {
   readonly timeline: Timeline | undefined;
   readonly restoredRevision: number;
+  /**
+   * Tells a `--force-new-cluster` that was just set from a forgotten one. Every start writes this file anew, so a run
+   * of kvorum 0.4, which does not know the field, leaves it false.
+   */
+  readonly ranWithoutForce?: boolean;
 }
 
-type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger'>;
+type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'>;
 
 /** Undefined if the file is missing or damaged. */
 export async function readTimelineFile({
@@ -23,9 +28,15 @@ export async function readTimelineFile({
 }: Pick<Start, 'disk' | 'layout'>): Promise<SavedTimeline | undefined> {
   try {
     const bytes = await readWholeFile(disk, layout.timelineFile, MAX_FILE_BYTES);
-    const { timeline, restoredRevision } = JSON.parse(Buffer.from(bytes).toString());
+    const { timeline, restoredRevision, ranWithoutForce } = JSON.parse(
+      Buffer.from(bytes).toString(),
+    );
     return Number.isFinite(restoredRevision)
-      ? { timeline: parseTimeline(timeline), restoredRevision }
+      ? {
+          timeline: parseTimeline(timeline),
+          restoredRevision,
+          ranWithoutForce: ranWithoutForce === true,
+        }
       : undefined;
   } catch {
     return undefined;
@@ -40,9 +51,9 @@ export class TimelineFile {
   #saved: Timeline | undefined | null = null;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(data: OwnData, { disk, layout, logger }: Dependencies) {
+  constructor(data: OwnData, { disk, layout, logger, flags }: Dependencies) {
     this.#data = data;
-    this.#dependencies = { disk, layout, logger };
+    this.#dependencies = { disk, layout, logger, flags };
   }
 
   /** Writes the file if the record has changed. It never rejects: the member works without the file. */
@@ -50,8 +61,12 @@ export class TimelineFile {
     const { timeline, restoredRevision } = this.#data.state.cluster;
     if (timeline === this.#saved || !hasData(this.#data)) return this.#saving;
     this.#saved = timeline;
-    const { disk, layout, logger } = this.#dependencies;
-    const saved: SavedTimeline = { timeline: timelineOf(this.#data), restoredRevision };
+    const { disk, layout, logger, flags } = this.#dependencies;
+    const saved: SavedTimeline = {
+      timeline: timelineOf(this.#data),
+      restoredRevision,
+      ranWithoutForce: !flags.isForced,
+    };
     this.#saving = this.#saving
       .then(() => writeSmallFile(disk, layout.timelineFile, JSON.stringify(saved)))
       .catch((error: unknown) =>

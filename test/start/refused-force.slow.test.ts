@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { layoutOf } from '../../src/base/layout.js';
+import { readTimelineFile } from '../../src/start/timeline-file.js';
+import type { Disk } from '../../src/storage/disk.js';
+import { writeSmallFile } from '../../src/storage/write-blocks.js';
 import { DATA_DIR, type SimMachine } from '../sim/member.js';
 import { Operator } from '../sim/operator.js';
 import type { SimCluster } from './sim-cluster.js';
@@ -157,17 +160,22 @@ test('… nor when the member starts again after a full disk, while the others a
   await assertWaitsOrExits(cluster, a, 100);
 });
 
+/** kvorum 0.3 and 0.4 write these two fields at every start, whatever the file had. */
+async function writeTimelineFileAsEarlier({ disk }: { disk: Disk }): Promise<void> {
+  const layout = layoutOf(DATA_DIR);
+  const { timeline, restoredRevision } =
+    (await readTimelineFile({ disk, layout })) ?? assert.fail();
+  await writeSmallFile(disk, layout.timelineFile, JSON.stringify({ timeline, restoredRevision }));
+}
+
 for (const version of ['this', 'an earlier']) {
   test(`… nor if ${version} version has run with it, and nobody had written yet when it was refused`, async () => {
     const cluster = await grownAfterForce();
     const { a, b, c } = cluster;
     await cluster.run(1000);
     await cluster.settle(a.stop());
-    const { forceFlagFile } = layoutOf(DATA_DIR);
     if (version !== 'this')
-      await cluster.settle(
-        a.runCommand('snapshot salvage', ({ disk }) => disk.remove(forceFlagFile)),
-      );
+      await cluster.settle(a.runCommand('snapshot salvage', writeTimelineFileAsEarlier));
     a.start();
     await cluster.until(() => !a.isAlive);
     await cluster.run(5000);

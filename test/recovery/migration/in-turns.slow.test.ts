@@ -45,7 +45,6 @@ describe('etcd and this member in turns', { skip }, () => {
     const heldLater = await holdingsAfter(own);
     assert.deepEqual(readdirSync(join(dataDirectory, 'member')).sort(), [
       'backend',
-      'force-flag',
       'snap',
       'timeline',
       'wal',

@@ -82,7 +82,6 @@ describe('the data of an etcd', () => {
       await assertHoldsAll(join(dir, name), expected);
       assert.deepEqual(readdirSync(join(dir, name, 'member')), [
         'backend',
-        'force-flag',
         'snap',
         'timeline',
         'wal',

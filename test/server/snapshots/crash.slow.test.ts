@@ -91,7 +91,7 @@ describe('a member that is killed while it takes a snapshot', () => {
       assertOldState(data);
       const { member, snap } = await leftoversOf(dataDir);
       // It has had no leader, so it has no timeline to keep in a file.
-      assert.deepEqual(member, ['backend', 'force-flag', 'snap', 'wal']);
+      assert.deepEqual(member, ['backend', 'snap', 'wal']);
       assert.ok(snap.every((name) => name === 'db' || name.endsWith('.snap')));
       await closeMember(data);
       await runUntilKilled(dataDir);
@@ -108,13 +108,7 @@ describe('a member that is killed while it takes a snapshot', () => {
       await runUntilKilled(dataDir, step);
       const data = await openMember(dataDir);
       await assertNewState(data);
-      assert.deepEqual((await leftoversOf(dataDir)).member, [
-        'backend',
-        'force-flag',
-        'snap',
-        'timeline',
-        'wal',
-      ]);
+      assert.deepEqual((await leftoversOf(dataDir)).member, ['backend', 'snap', 'timeline', 'wal']);
       await closeMember(data);
     });
   }
@@ -144,7 +138,7 @@ describe('a member that is killed while it takes a snapshot', () => {
     for (const name of staging) mkdirSync(join(dataDir, 'member', name));
     await assert.rejects(openMember(dataDir), BackendLockedError);
     const { member } = await leftoversOf(dataDir);
-    assert.deepEqual(member, ['backend', ...staging, 'force-flag', 'snap', 'wal']);
+    assert.deepEqual(member, ['backend', ...staging, 'snap', 'wal']);
     await closeMember(running);
   });
 
