@@ -88,6 +88,8 @@ class WebSocketExchange implements Exchange {
   }
 
   end(): void {
+    // The connection ends only when the client's close frame has been read.
+    this.#webSocket.resume();
     this.#webSocket.close();
   }
 
