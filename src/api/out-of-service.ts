@@ -7,7 +7,7 @@ import { watched } from './rpc.js';
 
 /**
  * A member that is out of service ends all streams and refuses all calls, except that for its findings. Clients of gRPC
- * have lost their connections by then, so this is for the JSON gateway and the web UI.
+ * have lost their connections by then, so this is for the web UI and the open streams of the JSON gateway.
  */
 export function whileInService(methods: readonly RpcMethod[], service: ServiceState): RpcMethod[] {
   const calls = new Set<StreamCall>();

@@ -1,4 +1,4 @@
-import type { Server as HttpServer, RequestListener, Server } from 'node:http';
+import type { Server as HttpServer, IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Clock } from '../base/clock.js';
@@ -16,6 +16,7 @@ import {
   type ListenAddress,
   type Listener,
   listen,
+  resetConnection,
   sortConnection,
 } from '../transport/index.js';
 import {
@@ -101,7 +102,7 @@ export class Listeners {
   readonly #limit: ConnectionLimit | undefined;
   #answerers: Answerers | undefined;
   #grpc: GrpcTransport | undefined;
-  #isOutOfService = false;
+  #phase: Service['phase'] = 'serving';
   #isClosing = false;
 
   private constructor(dependencies: BindDependencies) {
@@ -170,19 +171,20 @@ export class Listeners {
   }
 
   /** Serves gRPC, and plain HTTP on the same port if `http` is given. */
-  serveGrpc({ http, ...rest }: GrpcService): void {
+  serveGrpc({ http: given, ...rest }: GrpcService): void {
+    const http = given && this.#whileInService(given);
     const http1 = http && createHttp1Server(http);
     this.#serve({ http1, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
   }
 
   /**
    * Serves `/findings`, while all but probes still wait. From now on, gRPC is served only while the member is in service.
-   * Otherwise a connection is closed before the server's first frame, so that no balancer takes it for ready.
+   * Otherwise a connection is reset before the server's first frame, so that no balancer takes it for ready.
    */
   follow(service: Service, { handler }: HttpService): void {
     this.#probes?.attach(handler, service);
     const changed = (phase: ServiceState['phase']): void => {
-      this.#isOutOfService = phase !== 'serving';
+      this.#phase = phase;
       if (phase === 'leaving') void this.#drain();
       else this.#renewGrpc();
       if (this.#isOutOfService) this.#takeWaiting();
@@ -192,7 +194,8 @@ export class Listeners {
   }
 
   /** Serves only plain HTTP. */
-  serveHttp(service: HttpService): void {
+  serveHttp(given: HttpService): void {
+    const service = this.#whileInService(given);
     const http1 = createHttp1Server(service);
     const plainHttp2 = plainHttp2ServerOf(service);
     this.#serve({ http1, openGrpc: undefined, plainHttp2, certificatesNameUsers: false });
@@ -223,6 +226,26 @@ export class Listeners {
     await Promise.all(this.#bound.map(({ listener }) => listener.close()));
   }
 
+  get #isOutOfService(): boolean {
+    return this.#phase !== 'serving';
+  }
+
+  /** An error would leave a client of the JSON gateway on its connection, and a TCP proxy would send further ones. */
+  #whileInService(service: HttpService): HttpService {
+    const turnAway = ({ url = '', socket }: IncomingMessage): boolean => {
+      if (this.#phase !== 'out' || !url.startsWith('/v3')) return false;
+      resetConnection(socket);
+      return true;
+    };
+    const { handler, upgrade } = service;
+    return {
+      handler: (request, response) => turnAway(request) || handler(request, response),
+      ...(upgrade && {
+        upgrade: (request, ...rest) => turnAway(request) || upgrade.call(service, request, ...rest),
+      }),
+    };
+  }
+
   async #drain(): Promise<void> {
     await this.#grpc?.drain(DRAIN_TIMEOUT_MS, this.#answerers?.hasPendingCalls);
   }
@@ -247,7 +270,7 @@ export class Listeners {
 
   #take(socket: Socket, protocol: keyof ConnectionHandlers, canReconnect = false): void {
     if (protocol === 'http2' && this.#isOutOfService) {
-      socket.destroy();
+      resetConnection(socket);
       return;
     }
     if (this.#answerers === undefined && this.#isOutOfService) {
@@ -315,7 +338,7 @@ class ProbesWhileStarting {
     } else if (isBrief(request)) {
       if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
       this.#member?.(request, response);
-    } else response.destroy();
+    } else resetConnection(request.socket);
   };
   #service: Service | undefined;
   #member: RequestListener | undefined;

@@ -55,6 +55,7 @@ export {
   readPrivateKey,
   readTlsClient,
   requiresClientCertificates,
+  resetConnection,
   selfSignedFiles,
   signAgain,
   signCertificate,

@@ -58,7 +58,7 @@ async function start(context: TestContext, flags: readonly string[] = []) {
       assert.match(await ask('/findings'), /"out_of_service"/);
       assert.match(await ask('/metrics'), /^kvorum_finding\{name="out_of_service".*\} 1$/m);
       await waitUntil('the gateway to refuse', async () =>
-        /^(?:503|no answer)/.test(
+        /^no answer/.test(
           await ask('/v3/kv/range', { method: 'POST', body: '{"key":"AA==","serializable":true}' }),
         ),
       );

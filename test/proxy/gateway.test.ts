@@ -29,6 +29,47 @@ test('a server that is gone is left out, and asked again after the delay', async
   while (word !== 'back') word = await read(gateway.port);
 });
 
+test('a server that resets a connection comes last until the delay is over', async (t) => {
+  let isOut = true;
+  const first = await serve(t, (socket) =>
+    socket.once('data', () => (isOut ? socket.resetAndDestroy() : socket.end('first'))),
+  );
+  const second = await serve(t, (socket) => socket.once('data', () => socket.end('second')));
+  const gateway = await startGateway(t, [recordOf(first), { ...recordOf(second), priority: 1 }]);
+  const ask = (): Promise<string> => {
+    const client = connect({ port: gateway.port });
+    client.write('hello');
+    return textOf(client);
+  };
+  await assert.rejects(ask(), /ECONNRESET/);
+  isOut = false;
+  assert.deepEqual([await ask(), await ask()], ['second', 'second']);
+  gateway.clock.advance(60_000);
+  assert.equal(await ask(), 'first');
+  isOut = true;
+  await assert.rejects(ask(), /ECONNRESET/);
+  // A bad client can cause resets too, so it must not lock the others out.
+  isOut = false;
+  second.close();
+  assert.equal(await ask(), 'first');
+});
+
+test('a reset by a client says nothing about its server', async (t) => {
+  let closed = 0;
+  const first = await serve(t, (socket) => {
+    socket.on('error', () => closed++).write('first');
+    socket.resume();
+  });
+  const second = { ...recordOf(await greet(t, 'second')), priority: 1 };
+  const { port } = await startGateway(t, [recordOf(first), second]);
+  for (const count of [1, 2]) {
+    const client = connect({ port });
+    assert.equal(`${await once(client, 'data')}`, 'first');
+    client.resetAndDestroy();
+    await until(() => closed === count);
+  }
+});
+
 test('a client whose servers are all gone is sent away', async (t) => {
   const [port = 0] = await freePorts(1);
   const gone = { host: '127.0.0.1', port, priority: 0, weight: 0 };

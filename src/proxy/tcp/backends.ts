@@ -5,6 +5,8 @@ import type { ServiceRecord } from '../../discovery/srv-lookup.js';
 export interface Backend extends ServiceRecord {
   /** False after a failed attempt to connect. */
   isActive: boolean;
+  /** It has reset a connection, as a member does that is out of service. A bad client can cause that too. */
+  hasReset: boolean;
 }
 
 /** One in this many connections goes to a server of weight 0, if other servers have a weight (RFC 2782). */
@@ -17,15 +19,17 @@ export class Backends {
   #turn = 0;
 
   constructor(records: readonly ServiceRecord[], random: Random) {
-    this.all = records.map((record) => ({ ...record, isActive: true }));
+    this.all = records.map((record) => ({ ...record, isActive: true, hasReset: false }));
     this.#random = random;
   }
 
-  /** Undefined if no server can be reached. */
+  /** Those that have reset a connection come last. Undefined if no server can be reached. */
   pick(): Backend | undefined {
     const active = this.all.filter(({ isActive }) => isActive);
-    const best = Math.min(...active.map(({ priority }) => priority));
-    const candidates = active.filter(({ priority }) => priority === best);
+    const trusted = active.filter(({ hasReset }) => !hasReset);
+    const usable = trusted.length > 0 ? trusted : active;
+    const best = Math.min(...usable.map(({ priority }) => priority));
+    const candidates = usable.filter(({ priority }) => priority === best);
     const weighted = candidates.filter(({ weight }) => weight > 0);
     const weightless = candidates.filter(({ weight }) => weight === 0);
     if (weighted.length === 0) return this.#inTurn(weightless);

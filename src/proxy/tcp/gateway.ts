@@ -111,7 +111,9 @@ export class TcpGateway {
         return;
       }
       try {
-        join(client, await this.#dial(backend));
+        const server = await this.#dial(backend);
+        server.once('error', (error) => this.#noteReset(backend, error, client));
+        join(client, server);
         return;
       } catch (error) {
         if (this.#stopped.signal.aborted) return;
@@ -128,8 +130,17 @@ export class TcpGateway {
     this.#logger.warn('deactivated endpoint', { ...fields, error: errorText(error) });
   }
 
+  #noteReset(backend: Backend, error: NodeJS.ErrnoException, client: Socket): void {
+    const hasClientLeft = client.destroyed || client.readableEnded;
+    if (backend.hasReset || hasClientLeft || error.code !== 'ECONNRESET') return;
+    backend.hasReset = true;
+    const fields = { address: addressOf(backend), 'interval-ms': this.#options.retryDelayMs };
+    this.#logger.warn('an endpoint has reset a connection, so the others come first', fields);
+  }
+
   #retry(): void {
     for (const backend of this.#backends.all) {
+      backend.hasReset = false;
       if (backend.isActive) continue;
       const address = addressOf(backend);
       this.#dial(backend).then(

@@ -74,6 +74,17 @@ type AdmittedSocket = Socket & { [VERIFIED_LEAF]?: X509Certificate };
 export const verifiedCertificate = (socket: AdmittedSocket): X509Certificate | undefined =>
   socket[VERIFIED_LEAF];
 
+/** The connection below a TLS socket; a property for the same reason. */
+const PLAIN = Symbol('plain socket');
+
+/** Ends an accepted connection with a reset, which a TCP proxy sees even if the rest is encrypted. */
+export function resetConnection(socket: Socket & { [PLAIN]?: Socket }): void {
+  const plain = socket[PLAIN] ?? socket;
+  // A Unix socket has no port, and no reset. Node also refuses a reset while it sends the end.
+  if (plain.localPort === undefined || socket.writableEnded) plain.destroy();
+  else plain.resetAndDestroy();
+}
+
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet
  * the rules. Changed files with certificates, CAs and revocation lists are reloaded automatically;
@@ -235,7 +246,7 @@ function serverSocket(plain: Socket, options: TLSSocketOptions): TLSSocket {
   socket.once('secure', () => {
     socket.secureConnecting = false;
   });
-  return guardSocket(socket);
+  return guardSocket(Object.assign(socket, { [PLAIN]: plain }));
 }
 
 /** Who a refused client claims to be, for the log. */

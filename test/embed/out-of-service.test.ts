@@ -1,0 +1,104 @@
+/** What the client ports of a member that is out of service do with each kind of connection. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { Agent, request as httpRequest } from 'node:http';
+import { connect as connectHttp2 } from 'node:http2';
+import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { connect as connectTls } from 'node:tls';
+import { systemClock } from '../../src/base/clock.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { seededRandom } from '../../src/base/random.js';
+import { defaultConfig, type ListenUrl } from '../../src/config/index.js';
+import type { HttpService } from '../../src/embed/http-servers.js';
+import { Listeners } from '../../src/embed/listeners.js';
+import { acceptTls, tlsOptions } from '../../src/embed/tls.js';
+import { ServiceState } from '../../src/server/service-state.js';
+import { temporaryDirectory } from '../support/directories.js';
+
+const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+/** Node gives the same code to a connection that has merely ended. */
+const RESET = /read ECONNRESET/;
+const TCP = { kind: 'tcp', text: '', address: '127.0.0.1', port: 0 } as const;
+const TRUSTING = { rejectUnauthorized: false };
+
+async function start(context: TestContext, url: ListenUrl, isReady = true) {
+  const tools = { clock: systemClock, logger: silentLogger, random: seededRandom(1) };
+  const defaults = defaultConfig();
+  const clientTls = { ...defaults.clientTls, autoTls: true };
+  const config = { ...defaults, clientTls, dataDir: temporaryDirectory(context) };
+  const listeners = await Listeners.bind([url], {
+    ...tools,
+    answersProbes: true,
+    acceptTls: acceptTls('client', [url], tlsOptions('client', config, tools), config, tools),
+  });
+  context.after(() => listeners.close());
+  const service = new ServiceState({ logger: silentLogger, reads: { wait() {} } });
+  const http: HttpService = { handler: (_, response) => response.end('ok'), upgrade: () => false };
+  listeners.follow(service, http);
+  if (isReady) listeners.serveHttp(http);
+  const port = Number(listeners.served[0]?.address.split(':')[1]);
+  const agent = new (url.secure ? SecureAgent : Agent)({ keepAlive: true, ...TRUSTING });
+  context.after(() => agent.destroy());
+  const place = url.kind === 'unix' ? { socketPath: url.path } : { host: TCP.address, port };
+  const ask = async (path: string, headers = {}): Promise<string> => {
+    const request = (url.secure ? httpsRequest : httpRequest)({ ...place, agent, path, headers });
+    const [response] = await once(request.end(), 'response');
+    return (await response.toArray()).join('');
+  };
+  return { service, port, ask };
+}
+
+for (const secure of [false, true]) {
+  for (const isReady of [true, false]) {
+    const title = `${secure ? 'with' : 'without'} TLS, ${isReady ? 'after' : 'before'} it has served`;
+    test(`calls are reset, and probes answered, ${title}`, async (context) => {
+      const { service, port, ask } = await start(context, { ...TCP, secure }, isReady);
+      // This connection is kept.
+      if (isReady) assert.equal(await ask('/v3/kv/put'), 'ok');
+      service.set('out');
+      for (const path of ['/v3/kv/put', '/v3beta/kv/put']) await assert.rejects(ask(path), RESET);
+      assert.equal(await ask('/livez'), 'ok');
+      const place = { host: TCP.address, port };
+      const grpc = secure
+        ? connectTls({ ...place, ...TRUSTING, ALPNProtocols: ['h2'] })
+        : connect(place);
+      grpc.write(PREFACE);
+      await assert.rejects(grpc.toArray(), RESET);
+      if (!isReady) return;
+      await assert.rejects(
+        ask('/v3/watch', { connection: 'upgrade', upgrade: 'websocket' }),
+        RESET,
+      );
+      service.set('serving');
+      assert.equal(await ask('/v3/kv/put'), 'ok');
+    });
+  }
+}
+
+test('a JSON call over HTTP/2 is reset with its connection', async (context) => {
+  const { service, port, ask } = await start(context, { ...TCP, secure: true });
+  service.set('out');
+  const socket = connectTls({ port, ...TRUSTING, ALPNProtocols: ['h2', 'http/1.1'] });
+  const session = connectHttp2(`https://${TCP.address}:${port}`, {
+    createConnection: () => socket,
+  }).on('error', () => {});
+  session.request({ ':path': '/v3/kv/put' }).on('error', () => {});
+  // The client of HTTP/2 does not pass a reset on, but an orderly end would have had a GOAWAY.
+  session.on('goaway', () => assert.fail('the connection was ended in order'));
+  await new Promise((resolve) => session.on('close', resolve));
+  assert.equal(await ask('/livez'), 'ok');
+});
+
+test('a Unix socket, which has no reset, is closed', async (context) => {
+  const path = join(temporaryDirectory(context), 'socket');
+  for (const secure of [false, true]) {
+    const url = { kind: 'unix', text: '', path: `${path}${secure}`, secure } as const;
+    const { service, ask } = await start(context, url);
+    service.set('out');
+    await assert.rejects(ask('/v3/kv/put'), /socket hang up/);
+    assert.equal(await ask('/livez'), 'ok');
+  }
+});
