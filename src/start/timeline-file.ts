@@ -43,6 +43,14 @@ export async function readTimelineFile({
   }
 }
 
+/** Call it before a run with `--force-new-cluster`. Unlike {@link TimelineFile.save}, it must not fail silently. */
+export async function forgetLastRun(start: Pick<Start, 'disk' | 'layout'>): Promise<void> {
+  const saved = await readTimelineFile(start);
+  if (saved?.ranWithoutForce !== true) return;
+  const text = JSON.stringify({ ...saved, ranWithoutForce: false });
+  await writeSmallFile(start.disk, start.layout.timelineFile, text);
+}
+
 /** The file `member/timeline`: a copy of the timeline's record, by which a member with a damaged store chooses a peer to copy. */
 export class TimelineFile {
   readonly #data: OwnData;

@@ -1,12 +1,14 @@
 /** An etcd and this member run in turns on one directory, and each finds what the other has answered. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { layoutOf } from '../../../src/base/layout.js';
 import { Auth, Cluster } from '../../../src/proto/generated/etcdserverpb.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { type Member, type MemberOptions, startMember } from '../../support/member.js';
+import { freePorts } from '../../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
 import { UNLESS_FULL } from '../../support/size.js';
 import { clientOf, holdingsAfter, holdingsOf } from './support.js';
@@ -51,6 +53,27 @@ describe('etcd and this member in turns', { skip }, () => {
     ]);
     assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), heldLater);
     assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), heldLater);
+  });
+
+  it('a flag to force that etcd has run with does not count as newly set', async (test) => {
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    const [clientPort = 0, peerPort = 0, otherPort = 0] = await freePorts(3);
+    const place = { dataDirectory, clientPort, peerPort };
+    await put(test, await startEtcd(test, place), 'first', 'of etcd');
+    await put(test, await startMember(test, place), 'second', 'of kvorum');
+    const forced = { ...place, flags: ['--force-new-cluster'] };
+    const grown = await startEtcd(test, forced);
+    const otherUrl = `http://127.0.0.1:${otherPort}`;
+    await clientOf(test, grown.clientAddress).call(Cluster.methods.memberAdd, {
+      peerUrls: [otherUrl],
+    });
+    const cluster = `--initial-cluster=default=${grown.peerUrl},other=${otherUrl}`;
+    const flags = [cluster, '--initial-cluster-state=existing'];
+    await startEtcd(test, { name: 'other', peerPort: otherPort, flags });
+    await put(test, grown, 'third', 'of both');
+
+    await assert.rejects(startMember(test, forced), /remove --force-new-cluster/);
+    assert.match(readFileSync(layoutOf(dataDirectory).forceRefusedMark, 'utf8'), /overtaken/);
   });
 
   it('what etcd has answered stays when this member makes a new cluster', async (test) => {
