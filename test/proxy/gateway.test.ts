@@ -54,6 +54,53 @@ test('a server that resets a connection comes last until the delay is over', asy
   assert.equal(await ask(), 'first');
 });
 
+test('resets never leave only a server that hangs', async (t) => {
+  const answer = (socket: Socket): void =>
+    void socket.once('data', (bytes) =>
+      `${bytes}` === 'bad' ? socket.resetAndDestroy() : socket.end('well'),
+    );
+  let givenUp = 0;
+  const hanging = await serve(t, (socket) => {
+    socket.on('error', () => givenUp++).resume();
+    socket.once('data', () => waiting?.resetAndDestroy());
+  });
+  let waiting: Socket | undefined;
+  const ask = (port: number, text: string): Promise<string> => {
+    waiting = connect({ port });
+    waiting.write(text);
+    return textOf(waiting).catch(() => 'failed');
+  };
+  const well = [await serve(t, answer), await serve(t, answer)].map(recordOf);
+  const last = { ...recordOf(hanging), priority: 1 };
+
+  // Only a minority can be out of service.
+  const ofThree = await startGateway(t, [...well, last]);
+  for (let count = 0; count < 4; count++) await ask(ofThree.port, 'bad');
+  assert.equal(await ask(ofThree.port, 'good'), 'well');
+  assert.equal(givenUp, 0);
+
+  const ofTwo = await startGateway(t, [...well.slice(1), last]);
+  await ask(ofTwo.port, 'bad');
+  assert.equal(await ask(ofTwo.port, 'good'), 'failed');
+  await until(() => givenUp === 1);
+  assert.equal(await ask(ofTwo.port, 'good'), 'well');
+});
+
+test('the reset of an old connection, as at a restart, changes no order', async (t) => {
+  const first = await serve(t, (socket) => {
+    socket.once('data', () => socket.resetAndDestroy()).write('first');
+  });
+  const second = { ...recordOf(await greet(t, 'second')), priority: 1 };
+  const { port, clock } = await startGateway(t, [recordOf(first), second]);
+  for (let count = 0; count < 2; count++) {
+    const client = connect({ port });
+    assert.equal(`${await once(client, 'data')}`, 'first');
+    clock.advance(10_000);
+    client.write('hello');
+    await once(client, 'error');
+  }
+});
+
 test('a reset by a client says nothing about its server', async (t) => {
   let closed = 0;
   const first = await serve(t, (socket) => {

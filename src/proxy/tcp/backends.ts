@@ -5,8 +5,6 @@ import type { ServiceRecord } from '../../discovery/srv-lookup.js';
 export interface Backend extends ServiceRecord {
   /** False after a failed attempt to connect. */
   isActive: boolean;
-  /** It has reset a connection, as a member does that is out of service. A bad client can cause that too. */
-  hasReset: boolean;
 }
 
 /** One in this many connections goes to a server of weight 0, if other servers have a weight (RFC 2782). */
@@ -17,16 +15,29 @@ export class Backends {
   readonly all: readonly Backend[];
   readonly #random: Random;
   #turn = 0;
+  #suspects: readonly Backend[] = [];
 
   constructor(records: readonly ServiceRecord[], random: Random) {
-    this.all = records.map((record) => ({ ...record, isActive: true, hasReset: false }));
+    this.all = records.map((record) => ({ ...record, isActive: true }));
     this.#random = random;
   }
 
-  /** Those that have reset a connection come last. Undefined if no server can be reached. */
+  /** Takes a server last, because it may be out of service. Only a minority can be. Returns false if it was a suspect. */
+  suspect(backend: Backend): boolean {
+    if (this.#suspects.includes(backend)) return false;
+    const minority = Math.max(1, Math.floor((this.all.length - 1) / 2));
+    this.#suspects = [backend, ...this.#suspects].slice(0, minority);
+    return true;
+  }
+
+  clearSuspects(): void {
+    this.#suspects = [];
+  }
+
+  /** Undefined if no server can be reached. */
   pick(): Backend | undefined {
     const active = this.all.filter(({ isActive }) => isActive);
-    const trusted = active.filter(({ hasReset }) => !hasReset);
+    const trusted = active.filter((backend) => !this.#suspects.includes(backend));
     const usable = trusted.length > 0 ? trusted : active;
     const best = Math.min(...usable.map(({ priority }) => priority));
     const candidates = usable.filter(({ priority }) => priority === best);

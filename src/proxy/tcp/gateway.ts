@@ -31,6 +31,8 @@ export interface GatewayDependencies {
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 /** A server that does not accept a connection within this time counts as unreachable. */
 const DIAL_TIMEOUT_MS = 5000;
+/** Older connections are reset at any restart of their server. */
+const NEW_CONNECTION_MS = 2000;
 
 /**
  * Forwards TCP connections to the servers of a cluster in turn, whatever protocol they use. Each side is read
@@ -40,7 +42,7 @@ export class TcpGateway {
   readonly #options: GatewayOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #refusals: LimitedLog;
+  readonly #limitedLog: LimitedLog;
   readonly #backends: Backends;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -51,7 +53,7 @@ export class TcpGateway {
     this.#options = options;
     this.#clock = clock;
     this.#logger = logger;
-    this.#refusals = new LimitedLog({ clock, logger });
+    this.#limitedLog = new LimitedLog({ clock, logger });
     // Each connection that is being opened listens.
     setMaxListeners(0, this.#stopped.signal);
     this.#backends = new Backends(options.endpoints, random);
@@ -59,7 +61,7 @@ export class TcpGateway {
     this.#server = createServer(settings, (socket) => void this.#serve(socket));
     this.#server.maxConnections = options.maxConnections;
     this.#server.on('drop', () => {
-      this.#refusals.warn('rejected connection: too many open connections', {
+      this.#limitedLog.warn('rejected connection: too many open connections', {
         limit: options.maxConnections,
       });
     });
@@ -112,7 +114,7 @@ export class TcpGateway {
       }
       try {
         const server = await this.#dial(backend);
-        server.once('error', (error) => this.#noteReset(backend, error, client));
+        this.#observe(backend, client, server);
         join(client, server);
         return;
       } catch (error) {
@@ -130,17 +132,31 @@ export class TcpGateway {
     this.#logger.warn('deactivated endpoint', { ...fields, error: errorText(error) });
   }
 
-  #noteReset(backend: Backend, error: NodeJS.ErrnoException, client: Socket): void {
-    const hasClientLeft = client.destroyed || client.readableEnded;
-    if (backend.hasReset || hasClientLeft || error.code !== 'ECONNRESET') return;
-    backend.hasReset = true;
-    const fields = { address: addressOf(backend), 'interval-ms': this.#options.retryDelayMs };
-    this.#logger.warn('an endpoint has reset a connection, so the others come first', fields);
+  /**
+   * A member that is out of service accepts connections for its probes, and resets all others. A bad client can cause
+   * a reset at a healthy member too. So the suspicion ends as soon as a client gets no answer elsewhere.
+   */
+  #observe(backend: Backend, client: Socket, server: Socket): void {
+    const openedMs = this.#clock.nowMs();
+    let isOver = false;
+    const clientLeft = (): void => {
+      if (!isOver && client.bytesRead > 0 && server.bytesRead === 0) this.#backends.clearSuspects();
+      isOver = true;
+    };
+    for (const event of ['end', 'error']) client.once(event, clientLeft);
+    server.once('error', ({ code }: NodeJS.ErrnoException) => {
+      const isNew = !isOver && this.#clock.nowMs() - openedMs < NEW_CONNECTION_MS;
+      isOver = true;
+      if (!isNew || code !== 'ECONNRESET' || !this.#backends.suspect(backend)) return;
+      this.#limitedLog.warn('an endpoint has reset a new connection, so the others come first', {
+        address: addressOf(backend),
+      });
+    });
   }
 
   #retry(): void {
+    this.#backends.clearSuspects();
     for (const backend of this.#backends.all) {
-      backend.hasReset = false;
       if (backend.isActive) continue;
       const address = addressOf(backend);
       this.#dial(backend).then(
