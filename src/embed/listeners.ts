@@ -269,7 +269,8 @@ export class Listeners {
   }
 
   #take(socket: Socket, protocol: keyof ConnectionHandlers, canReconnect = false): void {
-    if (protocol === 'http2' && this.#isOutOfService) {
+    const hasGrpc = this.#answerers === undefined || this.#answerers.openGrpc !== undefined;
+    if (protocol === 'http2' && hasGrpc && this.#isOutOfService) {
       resetConnection(socket);
       return;
     }

@@ -24,7 +24,11 @@ const RESET = /read ECONNRESET/;
 const TCP = { kind: 'tcp', text: '', address: '127.0.0.1', port: 0 } as const;
 const TRUSTING = { rejectUnauthorized: false };
 
-async function start(context: TestContext, url: ListenUrl, isReady = true) {
+async function start(
+  context: TestContext,
+  url: ListenUrl,
+  serves: 'both' | 'HTTP' | 'nothing yet' = 'both',
+) {
   const tools = { clock: systemClock, logger: silentLogger, random: seededRandom(1) };
   const defaults = defaultConfig();
   const clientTls = { ...defaults.clientTls, autoTls: true };
@@ -38,7 +42,13 @@ async function start(context: TestContext, url: ListenUrl, isReady = true) {
   const service = new ServiceState({ logger: silentLogger, reads: { wait() {} } });
   const http: HttpService = { handler: (_, response) => response.end('ok'), upgrade: () => false };
   listeners.follow(service, http);
-  if (isReady) listeners.serveHttp(http);
+  const openGrpc = () => ({
+    accept: () => assert.fail('gRPC was served'),
+    drain: async () => {},
+    close() {},
+  });
+  if (serves === 'HTTP') listeners.serveHttp(http);
+  if (serves === 'both') listeners.serveGrpc({ http, openGrpc, certificatesNameUsers: false });
   const port = Number(listeners.served[0]?.address.split(':')[1]);
   const agent = new (url.secure ? SecureAgent : Agent)({ keepAlive: true, ...TRUSTING });
   context.after(() => agent.destroy());
@@ -55,7 +65,11 @@ for (const secure of [false, true]) {
   for (const isReady of [true, false]) {
     const title = `${secure ? 'with' : 'without'} TLS, ${isReady ? 'after' : 'before'} it has served`;
     test(`calls are reset, and probes answered, ${title}`, async (context) => {
-      const { service, port, ask } = await start(context, { ...TCP, secure }, isReady);
+      const { service, port, ask } = await start(
+        context,
+        { ...TCP, secure },
+        isReady ? 'both' : 'nothing yet',
+      );
       // This connection is kept.
       if (isReady) assert.equal(await ask('/v3/kv/put'), 'ok');
       service.set('out');
@@ -90,6 +104,14 @@ test('a JSON call over HTTP/2 is reset with its connection', async (context) => 
   session.on('goaway', () => assert.fail('the connection was ended in order'));
   await new Promise((resolve) => session.on('close', resolve));
   assert.equal(await ask('/livez'), 'ok');
+});
+
+test('a port without gRPC answers probes over HTTP/2 without TLS', async (context) => {
+  const { service, port } = await start(context, { ...TCP, secure: false }, 'HTTP');
+  service.set('out');
+  const session = connectHttp2(`http://${TCP.address}:${port}`);
+  assert.equal((await session.request({ ':path': '/livez' }).toArray()).join(''), 'ok');
+  session.close();
 });
 
 test('a Unix socket, which has no reset, is closed', async (context) => {

@@ -84,7 +84,7 @@ export class Http2Client implements FrameSink {
     // kvorum cannot send an alert about a certificate that it refuses.
     socket.once('secureConnect', () => {
       earlyLossText +=
-        ' after the TLS handshake: it may refuse the certificate of --cert; see its log';
+        ' after the TLS handshake: it may refuse the certificate of --cert, or be out of service; see its log';
     });
     socket.on('close', () => {
       const wasOpen = this.#settle === undefined;
