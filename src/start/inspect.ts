@@ -199,7 +199,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       outdatedBy: exclusion || undefined,
       forceToken: unusedForceToken(options, log.storage, state.store.revision),
       forceRefusal: FORCE_REFUSALS.find((refusal) => refusalMark(refusal, options) === refused),
-      ranWithoutForce: await checkRanWithoutForce(start),
+      ranWithoutForce: (await readTimelineFile(start))?.ranWithoutForce,
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       forceOnce:
@@ -212,12 +212,6 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     await log.wal.close().catch(() => {});
     throw error;
   }
-}
-
-/** While etcd's database is there, the last run may have been an etcd's, which leaves the record as it is. */
-async function checkRanWithoutForce(start: Start): Promise<boolean> {
-  if ((await findEtcdDatabase(start.layout.snapDirectory, start.disk)) !== undefined) return false;
-  return (await readTimelineFile(start))?.ranWithoutForce === true;
 }
 
 /** A mark has one sentence, so this is ample. */

@@ -15,7 +15,7 @@ import { closeDirectory, type Inspected, inspect, type OpenFiles } from './inspe
 import { type PlanKind, planStart, type StartPlan } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
-import { forgetLastRun, TimelineFile } from './timeline-file.js';
+import { TimelineFile } from './timeline-file.js';
 
 /** The others may be starting at the same time, so shorter waits are not logged. */
 const REPORT_WAIT_AFTER_MS = 3000;
@@ -139,8 +139,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       disk,
       logger: logger.child('server/migration'),
     });
-    if (start.flags.isForced) await forgetLastRun(start);
-    const timelineFile = new TimelineFile(files, start);
+    const timelineFile = new TimelineFile(files, { ...start, etcdRollback });
     await timelineFile.save();
     files.passOnFailures();
     if (repairs !== undefined) {

@@ -27,6 +27,7 @@ import { EXISTING_BLOCKS_RESTORE, type StartPlan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
 import { distantTerm, jumpToTerm } from './term-jump.js';
+import { forgetLastRun } from './timeline-file.js';
 
 /**
  * Initial members usually agree quickly, so the first pauses are short. They grow, because each
@@ -61,6 +62,7 @@ export async function prepare(
     return 'inspect again';
   }
   invariant(directory.kind === 'whole', 'an unusable directory is refused');
+  if (start.flags.isForced) await forgetLastRun(start);
   await resumeLog(directory, start);
   const { cluster, store } = directory.state;
   if (directory.isRestored) await beginRestoredTimeline(directory, store.revision > EMPTY_REVISION);

@@ -13,13 +13,15 @@ export interface SavedTimeline {
   readonly timeline: Timeline | undefined;
   readonly restoredRevision: number;
   /**
-   * Tells a `--force-new-cluster` that was just set from a forgotten one. Every start writes this file anew, so a run
-   * of kvorum 0.4, which does not know the field, leaves it false.
+   * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
+   * every start writes the file anew. An etcd would leave it as it is, so it is false while etcd can start here.
    */
   readonly ranWithoutForce?: boolean;
 }
 
-type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'>;
+type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'> & {
+  readonly etcdRollback: { readonly isOpen: boolean };
+};
 
 /** Undefined if the file is missing or damaged. */
 export async function readTimelineFile({
@@ -43,7 +45,7 @@ export async function readTimelineFile({
   }
 }
 
-/** Call it before a run with `--force-new-cluster`. Unlike {@link TimelineFile.save}, it must not fail silently. */
+/** Call it before a run with `--force-new-cluster`. Unlike {@link TimelineFile.save}, it rejects if the write fails. */
 export async function forgetLastRun(start: Pick<Start, 'disk' | 'layout'>): Promise<void> {
   const saved = await readTimelineFile(start);
   if (saved?.ranWithoutForce !== true) return;
@@ -55,25 +57,28 @@ export async function forgetLastRun(start: Pick<Start, 'disk' | 'layout'>): Prom
 export class TimelineFile {
   readonly #data: OwnData;
   readonly #dependencies: Dependencies;
-  /** The store's record at the last write; null before the first. */
-  #saved: Timeline | undefined | null = null;
+  /** The store's record and the flag at the last write. */
+  #saved: Omit<SavedTimeline, 'restoredRevision'> | undefined;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(data: OwnData, { disk, layout, logger, flags }: Dependencies) {
+  constructor(data: OwnData, { disk, layout, logger, flags, etcdRollback }: Dependencies) {
     this.#data = data;
-    this.#dependencies = { disk, layout, logger, flags };
+    this.#dependencies = { disk, layout, logger, flags, etcdRollback };
   }
 
   /** Writes the file if the record has changed. It never rejects: the member works without the file. */
   save(): Promise<void> {
     const { timeline, restoredRevision } = this.#data.state.cluster;
-    if (timeline === this.#saved || !hasData(this.#data)) return this.#saving;
-    this.#saved = timeline;
-    const { disk, layout, logger, flags } = this.#dependencies;
+    const { disk, layout, logger, flags, etcdRollback } = this.#dependencies;
+    const ranWithoutForce = !flags.isForced && !etcdRollback.isOpen;
+    const isSaved =
+      this.#saved?.ranWithoutForce === ranWithoutForce && this.#saved.timeline === timeline;
+    if (isSaved || !hasData(this.#data)) return this.#saving;
+    this.#saved = { timeline, ranWithoutForce };
     const saved: SavedTimeline = {
       timeline: timelineOf(this.#data),
       restoredRevision,
-      ranWithoutForce: !flags.isForced,
+      ranWithoutForce,
     };
     this.#saving = this.#saving
       .then(() => writeSmallFile(disk, layout.timelineFile, JSON.stringify(saved)))

@@ -6,6 +6,8 @@ import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { layoutOf } from '../../../src/base/layout.js';
 import { Auth, Cluster } from '../../../src/proto/generated/etcdserverpb.js';
+import { readTimelineFile } from '../../../src/start/timeline-file.js';
+import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { type Member, type MemberOptions, startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
@@ -72,6 +74,11 @@ describe('etcd and this member in turns', { skip }, () => {
     await startEtcd(test, { name: 'other', peerPort: otherPort, flags });
     await put(test, grown, 'third', 'of both');
 
+    assert.notEqual(
+      (await readTimelineFile({ disk: nodeDisk, layout: layoutOf(dataDirectory) }))
+        ?.ranWithoutForce,
+      true,
+    );
     await assert.rejects(startMember(test, forced), /remove --force-new-cluster/);
     assert.match(readFileSync(layoutOf(dataDirectory).forceRefusedMark, 'utf8'), /overtaken/);
   });
