@@ -148,6 +148,7 @@ export class Listeners {
           logger: dependencies.logger,
           clock: dependencies.clock,
           limit: dependencies.limit,
+          isOutOfService: () => listeners.#isOutOfService,
           tls: place.isSecure ? tls : undefined,
         });
         listeners.#bound.push({ ...place, listener });

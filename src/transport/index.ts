@@ -36,6 +36,7 @@ export {
   listen,
   sortConnection,
 } from './listener.js';
+export { resetConnection } from './reset.js';
 export {
   SLOW_STREAM_TIMEOUT_MS,
   slowStreamError,
@@ -55,7 +56,6 @@ export {
   readPrivateKey,
   readTlsClient,
   requiresClientCertificates,
-  resetConnection,
   selfSignedFiles,
   signAgain,
   signCertificate,

@@ -10,6 +10,7 @@ import type { ConnectionLimit } from './connection-limit.js';
 import { HpackDecoder, HpackError } from './http2/hpack/decoder.js';
 import type { HeaderField } from './http2/hpack/header-field.js';
 import { DEFAULT_HEADER_TABLE_BYTES } from './http2/protocol.js';
+import { resetConnection } from './reset.js';
 
 /** The address of a listener. */
 export type ListenAddress =
@@ -46,6 +47,8 @@ export interface ListenerDependencies {
   readonly clock?: Clock;
   /** Limit of connections, possibly shared with other listeners; undefined: no limit. */
   readonly limit?: ConnectionLimit | undefined;
+  /** While it is true, a connection that ends without a byte is reset. That tells a TCP proxy to use other servers. */
+  readonly isOutOfService?: () => boolean;
   /** Performs TLS handshakes; undefined: TLS connections are refused. */
   readonly tls?: { accept(socket: Socket): void } | undefined;
 }
@@ -82,7 +85,7 @@ export async function listen(
   options: ListenerOptions,
   dependencies: ListenerDependencies,
 ): Promise<Listener> {
-  const { logger, limit, clock = systemClock } = dependencies;
+  const { logger, limit, isOutOfService, clock = systemClock } = dependencies;
   const { isBackground = false } = options;
   const connections = new Set<Socket>();
   const sort = sorter(options, dependencies);
@@ -94,7 +97,8 @@ export async function listen(
     connections.add(socket);
     socket.once('close', () => connections.delete(socket));
     socket.on('error', (error) => logger.debug('connection failed', { error: error.message }));
-    sort(socket);
+    if (isOutOfService?.() === true) resetIfSilent(socket, sort);
+    else sort(socket);
   });
   await bind(server, options);
   server.on('error', (error) => logger.error('listener failed', { error: error.message }));
@@ -110,6 +114,15 @@ export async function listen(
 }
 
 const remoteAddress = (socket: Socket): string => `${socket.remoteAddress}:${socket.remotePort}`;
+
+function resetIfSilent(socket: Socket, sort: ConnectionHandler): void {
+  const reset = (): void => resetConnection(socket);
+  socket.once('end', reset);
+  awaitFirstBytes(socket, () => {
+    socket.removeListener('end', reset);
+    return sort;
+  });
+}
 
 /** Counts a new connection. If there are too many, closes a silent one for it, or else the new one. */
 function admit(socket: Socket, limit: ConnectionLimit, log: LimitedLog): boolean {

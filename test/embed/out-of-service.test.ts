@@ -81,12 +81,15 @@ for (const secure of [false, true]) {
         : connect(place);
       grpc.write(PREFACE);
       await assert.rejects(grpc.toArray(), RESET);
+      const endSilently = () => connect(place).end().toArray();
+      await assert.rejects(endSilently(), RESET);
       if (!isReady) return;
       await assert.rejects(
         ask('/v3/watch', { connection: 'upgrade', upgrade: 'websocket' }),
         RESET,
       );
       service.set('serving');
+      await endSilently();
       assert.equal(await ask('/v3/kv/put'), 'ok');
     });
   }

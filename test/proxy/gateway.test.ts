@@ -29,92 +29,43 @@ test('a server that is gone is left out, and asked again after the delay', async
   while (word !== 'back') word = await read(gateway.port);
 });
 
-test('a server that resets a connection comes last until the delay is over', async (t) => {
-  let isOut = true;
-  const first = await serve(t, (socket) =>
-    socket.once('data', () => (isOut ? socket.resetAndDestroy() : socket.end('first'))),
-  );
-  const second = await serve(t, (socket) => socket.once('data', () => socket.end('second')));
-  const gateway = await startGateway(t, [recordOf(first), { ...recordOf(second), priority: 1 }]);
-  const ask = (): Promise<string> => {
-    const client = connect({ port: gateway.port });
-    client.write('hello');
-    return textOf(client);
-  };
-  await assert.rejects(ask(), /ECONNRESET/);
-  isOut = false;
-  assert.deepEqual([await ask(), await ask()], ['second', 'second']);
-  gateway.clock.advance(60_000);
-  assert.equal(await ask(), 'first');
-  isOut = true;
-  await assert.rejects(ask(), /ECONNRESET/);
-  // A bad client can cause resets too, so it must not lock the others out.
-  isOut = false;
-  second.close();
-  assert.equal(await ask(), 'first');
+test('a member that is out of service comes last, until a check finds it back', async (t) => {
+  const [first, second] = [await member(t, 'first'), await member(t, 'second')];
+  const { port, clock, lines } = await startGateway(t, [first, { ...second, priority: 1 }]);
+  first.state.isOut = true;
+  await assert.rejects(ask(port, 'good'), /ECONNRESET/);
+  await until(() => lines.length === 2);
+  assert.match(lines[1] ?? '', /out of service/);
+  clock.advance(60_000);
+  await until(() => first.state.checks === 2);
+  assert.deepEqual([await ask(port, 'good'), await ask(port, 'good')], ['second', 'second']);
+  first.state.isOut = false;
+  clock.advance(60_000);
+  await until(() => lines.length === 3);
+  assert.equal(await ask(port, 'good'), 'first');
 });
 
-test('resets never leave only a server that hangs', async (t) => {
-  const answer = (socket: Socket): void =>
-    void socket.once('data', (bytes) =>
-      `${bytes}` === 'bad' ? socket.resetAndDestroy() : socket.end('well'),
-    );
-  let givenUp = 0;
-  const hanging = await serve(t, (socket) => {
-    socket.on('error', () => givenUp++).resume();
-    socket.once('data', () => waiting?.resetAndDestroy());
-  });
-  let waiting: Socket | undefined;
-  const ask = (port: number, text: string): Promise<string> => {
-    waiting = connect({ port });
-    waiting.write(text);
-    return textOf(waiting).catch(() => 'failed');
-  };
-  const well = [await serve(t, answer), await serve(t, answer)].map(recordOf);
-  const last = { ...recordOf(hanging), priority: 1 };
-
-  // Only a minority can be out of service.
-  const ofThree = await startGateway(t, [...well, last]);
-  for (let count = 0; count < 4; count++) await ask(ofThree.port, 'bad');
-  assert.equal(await ask(ofThree.port, 'good'), 'well');
-  assert.equal(givenUp, 0);
-
-  const ofTwo = await startGateway(t, [...well.slice(1), last]);
-  await ask(ofTwo.port, 'bad');
-  assert.equal(await ask(ofTwo.port, 'good'), 'failed');
-  await until(() => givenUp === 1);
-  assert.equal(await ask(ofTwo.port, 'good'), 'well');
+test('a member that was out of service is still tried if no other can be reached', async (t) => {
+  const only = await member(t, 'only');
+  const { port, lines } = await startGateway(t, [only]);
+  only.state.isOut = true;
+  await assert.rejects(ask(port, 'good'), /ECONNRESET/);
+  await until(() => lines.length === 2);
+  only.state.isOut = false;
+  assert.equal(await ask(port, 'good'), 'only');
 });
 
-test('the reset of an old connection, as at a restart, changes no order', async (t) => {
-  const first = await serve(t, (socket) => {
-    socket.once('data', () => socket.resetAndDestroy()).write('first');
-  });
-  const second = { ...recordOf(await greet(t, 'second')), priority: 1 };
-  const { port, clock } = await startGateway(t, [recordOf(first), second]);
-  for (let count = 0; count < 2; count++) {
-    const client = connect({ port });
-    assert.equal(`${await once(client, 'data')}`, 'first');
-    clock.advance(10_000);
-    client.write('hello');
-    await once(client, 'error');
-  }
-});
-
-test('a reset by a client says nothing about its server', async (t) => {
-  let closed = 0;
-  const first = await serve(t, (socket) => {
-    socket.on('error', () => closed++).write('first');
-    socket.resume();
-  });
-  const second = { ...recordOf(await greet(t, 'second')), priority: 1 };
-  const { port } = await startGateway(t, [recordOf(first), second]);
-  for (const count of [1, 2]) {
-    const client = connect({ port });
-    assert.equal(`${await once(client, 'data')}`, 'first');
-    client.resetAndDestroy();
-    await until(() => closed === count);
-  }
+test('a reset that a bad client causes changes no order', async (t) => {
+  const warnings: Error[] = [];
+  const onWarning = (warning: Error) => warnings.push(warning);
+  process.on('warning', onWarning);
+  t.after(() => process.off('warning', onWarning));
+  const [first, second] = [await member(t, 'first'), await member(t, 'second')];
+  const { port } = await startGateway(t, [first, { ...second, priority: 1 }]);
+  await assert.rejects(ask(port, 'bad'), /ECONNRESET/);
+  await until(() => first.state.checks === 1);
+  for (let count = 0; count < 3; count++) assert.equal(await ask(port, 'good'), 'first');
+  assert.deepEqual(warnings, []);
 });
 
 test('a client whose servers are all gone is sent away', async (t) => {
@@ -201,11 +152,14 @@ test('the best priority is taken first, and weights count', () => {
 async function startGateway(t: TestContext, endpoints: readonly ServiceRecord[]) {
   const clock = new ManualClock();
   const options = { host: '127.0.0.1', port: 0, retryDelayMs: 60_000, maxConnections: 100 };
-  const tools = { clock, logger: silentLogger, random: seededRandom(1) };
+  const lines: string[] = [];
+  const note = (message: string): void => void lines.push(message);
+  const logger = Object.assign(Object.create(silentLogger), { info: note, warn: note });
+  const tools = { clock, logger, random: seededRandom(1) };
   const gateway = new TcpGateway({ ...options, endpoints }, tools);
   await gateway.start();
   t.after(() => gateway.stop());
-  return { clock, port: Number(gateway.address.split(':')[1]) };
+  return { clock, lines, port: Number(gateway.address.split(':')[1]) };
 }
 
 async function serve(t: TestContext, take: (socket: Socket) => void, port = 0): Promise<Server> {
@@ -225,6 +179,28 @@ async function serve(t: TestContext, take: (socket: Socket) => void, port = 0): 
 
 const greet = (t: TestContext, word: string, port = 0): Promise<Server> =>
   serve(t, (socket) => socket.on('error', () => {}).end(word), port);
+
+/** Resets what a member resets; `embed/out-of-service` shows that of the real one. */
+async function member(t: TestContext, word: string) {
+  const state = { isOut: false, checks: 0 };
+  const server = await serve(t, (socket) => {
+    const answer = (isRefused: boolean) =>
+      isRefused ? socket.resetAndDestroy() : socket.end(word);
+    socket.once('data', (bytes) => answer(state.isOut || `${bytes}` === 'bad'));
+    socket.once('end', () => {
+      if (socket.bytesRead > 0) return;
+      state.checks++;
+      answer(state.isOut);
+    });
+  });
+  return { ...recordOf(server), state };
+}
+
+function ask(port: number, text: string): Promise<string> {
+  const client = connect({ port });
+  client.write(text);
+  return textOf(client);
+}
 
 function recordOf(server: Server): ServiceRecord {
   const address = server.address();

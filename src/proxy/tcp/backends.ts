@@ -5,6 +5,8 @@ import type { ServiceRecord } from '../../discovery/srv-lookup.js';
 export interface Backend extends ServiceRecord {
   /** False after a failed attempt to connect. */
   isActive: boolean;
+  /** It accepts connections for its probes, but serves no client. */
+  isOutOfService: boolean;
 }
 
 /** One in this many connections goes to a server of weight 0, if other servers have a weight (RFC 2782). */
@@ -15,30 +17,17 @@ export class Backends {
   readonly all: readonly Backend[];
   readonly #random: Random;
   #turn = 0;
-  #suspects: readonly Backend[] = [];
 
   constructor(records: readonly ServiceRecord[], random: Random) {
-    this.all = records.map((record) => ({ ...record, isActive: true }));
+    this.all = records.map((record) => ({ ...record, isActive: true, isOutOfService: false }));
     this.#random = random;
   }
 
-  /** Takes a server last, because it may be out of service. Only a minority can be. Returns false if it was a suspect. */
-  suspect(backend: Backend): boolean {
-    if (this.#suspects.includes(backend)) return false;
-    const minority = Math.max(1, Math.floor((this.all.length - 1) / 2));
-    this.#suspects = [backend, ...this.#suspects].slice(0, minority);
-    return true;
-  }
-
-  clearSuspects(): void {
-    this.#suspects = [];
-  }
-
-  /** Undefined if no server can be reached. */
+  /** Those that are out of service come last. Undefined if no server can be reached. */
   pick(): Backend | undefined {
     const active = this.all.filter(({ isActive }) => isActive);
-    const trusted = active.filter((backend) => !this.#suspects.includes(backend));
-    const usable = trusted.length > 0 ? trusted : active;
+    const serving = active.filter(({ isOutOfService }) => !isOutOfService);
+    const usable = serving.length > 0 ? serving : active;
     const best = Math.min(...usable.map(({ priority }) => priority));
     const candidates = usable.filter(({ priority }) => priority === best);
     const weighted = candidates.filter(({ weight }) => weight > 0);

@@ -31,8 +31,6 @@ export interface GatewayDependencies {
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 /** A server that does not accept a connection within this time counts as unreachable. */
 const DIAL_TIMEOUT_MS = 5000;
-/** Older connections are reset at any restart of their server. */
-const NEW_CONNECTION_MS = 2000;
 
 /**
  * Forwards TCP connections to the servers of a cluster in turn, whatever protocol they use. Each side is read
@@ -42,10 +40,11 @@ export class TcpGateway {
   readonly #options: GatewayOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #limitedLog: LimitedLog;
+  readonly #refusals: LimitedLog;
   readonly #backends: Backends;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  readonly #beingChecked = new Set<Backend>();
   readonly #stopped = new AbortController();
   #stopRetrying = (): void => {};
 
@@ -53,7 +52,7 @@ export class TcpGateway {
     this.#options = options;
     this.#clock = clock;
     this.#logger = logger;
-    this.#limitedLog = new LimitedLog({ clock, logger });
+    this.#refusals = new LimitedLog({ clock, logger });
     // Each connection that is being opened listens.
     setMaxListeners(0, this.#stopped.signal);
     this.#backends = new Backends(options.endpoints, random);
@@ -61,7 +60,7 @@ export class TcpGateway {
     this.#server = createServer(settings, (socket) => void this.#serve(socket));
     this.#server.maxConnections = options.maxConnections;
     this.#server.on('drop', () => {
-      this.#limitedLog.warn('rejected connection: too many open connections', {
+      this.#refusals.warn('rejected connection: too many open connections', {
         limit: options.maxConnections,
       });
     });
@@ -113,9 +112,7 @@ export class TcpGateway {
         return;
       }
       try {
-        const server = await this.#dial(backend);
-        this.#observe(backend, client, server);
-        join(client, server);
+        join(client, await this.#dial(backend), () => void this.#checkService(backend));
         return;
       } catch (error) {
         if (this.#stopped.signal.aborted) return;
@@ -133,30 +130,28 @@ export class TcpGateway {
   }
 
   /**
-   * A member that is out of service accepts connections for its probes, and resets all others. A bad client can cause
-   * a reset at a healthy member too. So the suspicion ends as soon as a client gets no answer elsewhere.
+   * A member that is out of service resets its clients' connections, but a bad client can cause a reset anywhere. So the
+   * gateway opens a connection and ends it without a byte. Only such a member resets that one too.
    */
-  #observe(backend: Backend, client: Socket, server: Socket): void {
-    const openedMs = this.#clock.nowMs();
-    let isOver = false;
-    const clientLeft = (): void => {
-      if (!isOver && client.bytesRead > 0 && server.bytesRead === 0) this.#backends.clearSuspects();
-      isOver = true;
-    };
-    for (const event of ['end', 'error']) client.once(event, clientLeft);
-    server.once('error', ({ code }: NodeJS.ErrnoException) => {
-      const isNew = !isOver && this.#clock.nowMs() - openedMs < NEW_CONNECTION_MS;
-      isOver = true;
-      if (!isNew || code !== 'ECONNRESET' || !this.#backends.suspect(backend)) return;
-      this.#limitedLog.warn('an endpoint has reset a new connection, so the others come first', {
-        address: addressOf(backend),
-      });
-    });
+  async #checkService(backend: Backend): Promise<void> {
+    if (this.#beingChecked.has(backend)) return;
+    this.#beingChecked.add(backend);
+    const isOut = await this.#dial(backend).then(
+      (socket) => resetsSilentEnd(socket, this.#clock),
+      () => false,
+    );
+    this.#beingChecked.delete(backend);
+    if (isOut === backend.isOutOfService || this.#stopped.signal.aborted) return;
+    backend.isOutOfService = isOut;
+    const address = addressOf(backend);
+    if (isOut)
+      this.#logger.warn('endpoint is out of service, so the others come first', { address });
+    else this.#logger.info('endpoint gets its turn again', { address });
   }
 
   #retry(): void {
-    this.#backends.clearSuspects();
     for (const backend of this.#backends.all) {
+      if (backend.isOutOfService) void this.#checkService(backend);
       if (backend.isActive) continue;
       const address = addressOf(backend);
       this.#dial(backend).then(
@@ -196,19 +191,33 @@ export class TcpGateway {
 
 const addressOf = ({ host, port }: Backend): string => joinHostPort(host, port);
 
+function resetsSilentEnd(socket: Socket, clock: Clock): Promise<boolean> {
+  return new Promise((resolve) => {
+    const cancel = clock.setTimeout(() => socket.destroy(), DIAL_TIMEOUT_MS);
+    socket.once('close', (hadError) => {
+      cancel();
+      resolve(hadError);
+    });
+    socket.end().resume();
+  });
+}
+
 /** Connects two sockets with each other. */
-function join(client: Socket, server: Socket): void {
+function join(client: Socket, server: Socket, serverFailed: () => void): void {
   if (client.destroyed) {
     server.destroy();
     return;
   }
   passResetOn(client, server);
-  passResetOn(server, client);
+  passResetOn(server, client, serverFailed);
   // `pipeline` ends the other side when one side ends, and destroys both if one fails.
   pipeline(client, server, () => {});
   pipeline(server, client, () => {});
 }
 
-function passResetOn(from: Socket, to: Socket): void {
-  from.once('error', () => to.resetAndDestroy());
+function passResetOn(from: Socket, to: Socket, passed?: () => void): void {
+  from.once('error', () => {
+    to.resetAndDestroy();
+    passed?.();
+  });
 }

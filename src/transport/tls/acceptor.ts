@@ -9,6 +9,7 @@ import {
 import type { Clock } from '../../base/clock.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { LogFields, Logger } from '../../base/logger.js';
+import { PLAIN } from '../reset.js';
 import { ifWellFormed, parseX509 } from './certificate.js';
 import {
   checkAddress,
@@ -73,17 +74,6 @@ type AdmittedSocket = Socket & { [VERIFIED_LEAF]?: X509Certificate };
 /** The certificate of a client, if it was asked for one and has been admitted with it. */
 export const verifiedCertificate = (socket: AdmittedSocket): X509Certificate | undefined =>
   socket[VERIFIED_LEAF];
-
-/** The connection below a TLS socket; a property for the same reason. */
-const PLAIN = Symbol('plain socket');
-
-/** Ends an accepted connection with a reset, which a TCP proxy sees even if the rest is encrypted. */
-export function resetConnection(socket: Socket & { [PLAIN]?: Socket }): void {
-  const plain = socket[PLAIN] ?? socket;
-  // A Unix socket has no port, and no reset. Node also refuses a reset while it sends the end.
-  if (plain.localPort === undefined || socket.writableEnded) plain.destroy();
-  else plain.resetAndDestroy();
-}
 
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet

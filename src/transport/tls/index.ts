@@ -1,4 +1,4 @@
-export { resetConnection, TlsAcceptor, verifiedCertificate } from './acceptor.js';
+export { TlsAcceptor, verifiedCertificate } from './acceptor.js';
 export { readCaFile } from './ca-pool.js';
 export { type CertificateEnd, CertificateEnds } from './certificate-ends.js';
 export { TlsConnector } from './connector.js';
