@@ -139,7 +139,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       disk,
       logger: logger.child('server/migration'),
     });
-    const timelineFile = new TimelineFile(files, { ...start, etcdRollback });
+    const timelineFile = new TimelineFile(files, start);
     await timelineFile.save();
     files.passOnFailures();
     if (repairs !== undefined) {

@@ -1,5 +1,6 @@
 import { errorText } from '../base/errors.js';
 import { parseTimeline, type Timeline } from '../base/timeline.js';
+import { findEtcdDatabase } from '../server/member-marker.js';
 import { readWholeFile } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import type { Start } from './context.js';
@@ -14,14 +15,12 @@ export interface SavedTimeline {
   readonly restoredRevision: number;
   /**
    * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
-   * every start writes the file anew. An etcd would leave it as it is, so it is false while etcd can start here.
+   * every start writes the file anew. An etcd would leave it as it is, so it is false beside etcd's database.
    */
   readonly ranWithoutForce?: boolean;
 }
 
-type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'> & {
-  readonly etcdRollback: { readonly isOpen: boolean };
-};
+type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'>;
 
 /** Undefined if the file is missing or damaged. */
 export async function readTimelineFile({
@@ -57,34 +56,34 @@ export async function forgetLastRun(start: Pick<Start, 'disk' | 'layout'>): Prom
 export class TimelineFile {
   readonly #data: OwnData;
   readonly #dependencies: Dependencies;
-  /** The store's record and the flag at the last write. */
-  #saved: Omit<SavedTimeline, 'restoredRevision'> | undefined;
+  /** The store's record at the last write; null before the first. */
+  #saved: Timeline | undefined | null = null;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(data: OwnData, { disk, layout, logger, flags, etcdRollback }: Dependencies) {
+  constructor(data: OwnData, { disk, layout, logger, flags }: Dependencies) {
     this.#data = data;
-    this.#dependencies = { disk, layout, logger, flags, etcdRollback };
+    this.#dependencies = { disk, layout, logger, flags };
   }
 
   /** Writes the file if the record has changed. It never rejects: the member works without the file. */
   save(): Promise<void> {
     const { timeline, restoredRevision } = this.#data.state.cluster;
-    const { disk, layout, logger, flags, etcdRollback } = this.#dependencies;
-    const ranWithoutForce = !flags.isForced && !etcdRollback.isOpen;
-    const isSaved =
-      this.#saved?.ranWithoutForce === ranWithoutForce && this.#saved.timeline === timeline;
-    if (isSaved || !hasData(this.#data)) return this.#saving;
-    this.#saved = { timeline, ranWithoutForce };
-    const saved: SavedTimeline = {
-      timeline: timelineOf(this.#data),
-      restoredRevision,
-      ranWithoutForce,
-    };
+    if (timeline === this.#saved || !hasData(this.#data)) return this.#saving;
+    this.#saved = timeline;
+    const { logger } = this.#dependencies;
+    const saved: SavedTimeline = { timeline: timelineOf(this.#data), restoredRevision };
     this.#saving = this.#saving
-      .then(() => writeSmallFile(disk, layout.timelineFile, JSON.stringify(saved)))
+      .then(() => this.#write(saved))
       .catch((error: unknown) =>
         logger.warn('cannot write the timeline file', { error: errorText(error) }),
       );
     return this.#saving;
+  }
+
+  async #write(saved: SavedTimeline): Promise<void> {
+    const { disk, layout, flags } = this.#dependencies;
+    const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
+    const ranWithoutForce = !flags.isForced && etcdDatabase === undefined;
+    await writeSmallFile(disk, layout.timelineFile, JSON.stringify({ ...saved, ranWithoutForce }));
   }
 }
