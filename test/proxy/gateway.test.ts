@@ -45,6 +45,32 @@ test('a member that is out of service comes last, until a check finds it back', 
   assert.equal(await ask(port, 'good'), 'first');
 });
 
+test('when another member goes out of service, one that has returned is found at once', async (t) => {
+  const [first, second] = [await member(t, 'first'), await member(t, 'second')];
+  const { port, lines } = await startGateway(t, [first, { ...second, priority: 1 }]);
+  first.state.isOut = true;
+  await assert.rejects(ask(port, 'good'), /ECONNRESET/);
+  await until(() => lines.length === 2);
+  [first.state.isOut, second.state.isOut] = [false, true];
+  await assert.rejects(ask(port, 'good'), /ECONNRESET/);
+  await until(() => lines.length === 4);
+  assert.match(lines[3] ?? '', /in service again/);
+});
+
+test('a member that is out of service and then hangs does not count as back', async (t) => {
+  const [first, second] = [await member(t, 'first'), await member(t, 'second')];
+  const { port, clock, lines } = await startGateway(t, [first, { ...second, priority: 1 }]);
+  first.state.isOut = true;
+  await assert.rejects(ask(port, 'good'), /ECONNRESET/);
+  await until(() => lines.length === 2);
+  first.state.hangs = true;
+  clock.advance(60_000);
+  await until(() => first.state.checks === 2);
+  clock.advance(5000);
+  for (let count = 0; count < 3; count++) assert.equal(await ask(port, 'good'), 'second');
+  assert.equal(lines.length, 2);
+});
+
 test('a member that was out of service is still tried if no other can be reached', async (t) => {
   const only = await member(t, 'only');
   const { port, lines } = await startGateway(t, [only]);
@@ -182,7 +208,7 @@ const greet = (t: TestContext, word: string, port = 0): Promise<Server> =>
 
 /** Resets what a member resets; `embed/out-of-service` shows that of the real one. */
 async function member(t: TestContext, word: string) {
-  const state = { isOut: false, checks: 0 };
+  const state = { isOut: false, hangs: false, checks: 0 };
   const server = await serve(t, (socket) => {
     const answer = (isRefused: boolean) =>
       isRefused ? socket.resetAndDestroy() : socket.end(word);
@@ -190,7 +216,7 @@ async function member(t: TestContext, word: string) {
     socket.once('end', () => {
       if (socket.bytesRead > 0) return;
       state.checks++;
-      answer(state.isOut);
+      if (!state.hangs) answer(state.isOut);
     });
   });
   return { ...recordOf(server), state };

@@ -138,20 +138,27 @@ export class TcpGateway {
     this.#beingChecked.add(backend);
     const isOut = await this.#dial(backend).then(
       (socket) => resetsSilentEnd(socket, this.#clock),
-      () => false,
+      () => undefined,
     );
     this.#beingChecked.delete(backend);
-    if (isOut === backend.isOutOfService || this.#stopped.signal.aborted) return;
+    if (isOut === undefined || isOut === backend.isOutOfService) return;
     backend.isOutOfService = isOut;
     const address = addressOf(backend);
-    if (isOut)
-      this.#logger.warn('endpoint is out of service, so the others come first', { address });
-    else this.#logger.info('endpoint gets its turn again', { address });
+    if (!isOut) return this.#logger.info('endpoint is in service again', { address });
+    this.#logger.warn('endpoint is out of service, so the others come first', { address });
+    this.#checkAgain(backend);
+  }
+
+  /** Asks those that were out of service whether they are back. */
+  #checkAgain(except?: Backend): void {
+    for (const backend of this.#backends.all) {
+      if (backend.isOutOfService && backend !== except) void this.#checkService(backend);
+    }
   }
 
   #retry(): void {
+    this.#checkAgain();
     for (const backend of this.#backends.all) {
-      if (backend.isOutOfService) void this.#checkService(backend);
       if (backend.isActive) continue;
       const address = addressOf(backend);
       this.#dial(backend).then(
@@ -191,12 +198,13 @@ export class TcpGateway {
 
 const addressOf = ({ host, port }: Backend): string => joinHostPort(host, port);
 
-function resetsSilentEnd(socket: Socket, clock: Clock): Promise<boolean> {
+/** Undefined if the server does not answer. */
+function resetsSilentEnd(socket: Socket, clock: Clock): Promise<boolean | undefined> {
   return new Promise((resolve) => {
     const cancel = clock.setTimeout(() => socket.destroy(), DIAL_TIMEOUT_MS);
     socket.once('close', (hadError) => {
       cancel();
-      resolve(hadError);
+      resolve(hadError || socket.readableEnded ? hadError : undefined);
     });
     socket.end().resume();
   });
