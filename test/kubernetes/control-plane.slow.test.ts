@@ -15,7 +15,7 @@ import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
 import type { Daemon } from './support/daemon.js';
-import { Store, succeeded } from './support/store.js';
+import { RESTORE_BUMP, Store, succeeded } from './support/store.js';
 
 const PATIENCE_MS = 180_000;
 const NAMESPACES = '/api/v1/namespaces';
@@ -70,6 +70,22 @@ const namesOf = (objects: readonly KubernetesObject[]): string[] =>
 
 const namesAt = async (path: string): Promise<string[]> =>
   namesOf((await client.get<List>(path)).items);
+
+/**
+ * Waits until the API server has filled its cache of each resource from a store past `revision`.
+ * Each cache has a connection of its own, and is filled at its own time, after a start or a restore.
+ * Meanwhile its lists get 429, on etcd too, and `/readyz` does not show it.
+ */
+async function untilCached(paths: readonly string[], revision: number): Promise<void> {
+  for (const path of paths) {
+    await eventually(`the cache of ${path}`, async () => {
+      const { status, body } = await client.send('GET', `${path}?resourceVersion=0`);
+      if (status === 429 && body.includes('storage is (re)initializing')) return false;
+      assert.equal(status, 200, body);
+      return Number(JSON.parse(body).metadata.resourceVersion) > revision;
+    });
+  }
+}
 
 const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${prefix}-${String(index).padStart(3, '0')}`);
@@ -170,8 +186,8 @@ describe('a control plane', () => {
     }
     await client.create(`${club}/configmaps`, { metadata: { name: 'shared', ownerReferences } });
     await eventually('two pods', async () => (await namesAt(`${club}/pods`)).length === 2);
+    const kinds = [`${apps}/deployments`, `${apps}/replicasets`, `${club}/pods`];
     const uids = async () => {
-      const kinds = [`${apps}/deployments`, `${apps}/replicasets`, `${club}/pods`];
       const lists = await Promise.all(kinds.map((path) => client.get<List>(path)));
       return lists.flatMap(({ items }) => items.map(({ metadata }) => metadata.uid));
     };
@@ -215,6 +231,7 @@ describe('a control plane', () => {
       return shared.metadata.ownerReferences.length === 1;
     });
     await restartApiServer('key2');
+    await untilCached(kinds, Number(last.metadata.resourceVersion));
     assert.deepEqual(await namesAt('/api/v1/secrets'), ['db']);
     assert.deepEqual(await uids(), before);
     assert.deepEqual(await client.get(`${bank}/configmaps/a`), last);
@@ -380,10 +397,9 @@ describe('a control plane', () => {
     const lost = await client.create(maps, { metadata: { name: 'lost' } });
 
     await store.restore(snapshotFile);
-    await eventually('the cache to show the snapshot', async () => {
-      const { body } = await client.send('GET', `${maps}?resourceVersion=0`);
-      return body.includes('"name":"saved"') && !body.includes('"name":"lost"');
-    });
+    await untilCached([maps, DEPLOYMENTS, `${NAMESPACES}/default/pods`], RESTORE_BUMP);
+    const cached = await namesAt(`${maps}?resourceVersion=0`);
+    assert.deepEqual([cached.includes('saved'), cached.includes('lost')], [true, false]);
     assert.deepEqual(await client.get(`${maps}/saved`), saved);
     await createSurely(DEPLOYMENTS, deployment('again', 2));
     await untilPods('again', 2);

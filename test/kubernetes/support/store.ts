@@ -11,6 +11,8 @@ import { waitUntil } from '../../support/wait.js';
 
 /** Only what never comes is late: the machine may be busy with other things. */
 const PATIENCE_MS = 120_000;
+/** A restore adds this to the revision, so a higher one is of the restored store. */
+export const RESTORE_BUMP = 1_000_000_000;
 
 const secure = (port: number): string => `https://127.0.0.1:${port}`;
 
@@ -111,7 +113,7 @@ export class Store {
         ...['snapshot', 'restore', snapshotFile, `--data-dir=${dataDirectory}`, `--name=${name}`],
         `--initial-cluster=${initialCluster(this.members)}`,
         `--initial-advertise-peer-urls=${secure(peerPort)}`,
-        ...['--bump-revision=1000000000', '--mark-compacted'],
+        ...[`--bump-revision=${RESTORE_BUMP}`, '--mark-compacted'],
       ]);
       succeeded(restored);
     }
