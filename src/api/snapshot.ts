@@ -28,6 +28,7 @@ export const PATIENCE_MS = 10_000;
 /** … plus this much for each message that it has read: 128 KB/s in the long run. */
 const PATIENCE_PER_MESSAGE_MS = 250;
 const PATIENCE_CHECK_MS = 250;
+const ROOM_CHECK_MS = 100;
 /**
  * An open snapshot keeps tables on disk that are deleted otherwise. So a client that has read nothing for this
  * long is disconnected, if the disk has no room to rewrite beside it.
@@ -97,11 +98,16 @@ class SnapshotCall implements StreamReceiver {
 
   async #answer(bytes: Buffer): Promise<void> {
     SnapshotRequest.decode(bytes);
-    const { places } = this.#dependencies;
+    const { server, clock, places } = this.#dependencies;
     if (!(await places.take(this.#closed.signal))) throw new EtcdError('RequestTooManyRequests');
+    // It keeps tables from its first pass over the data, long before the first message.
+    const stopChecking = clock.setInterval(() => {
+      if (server.backend.space.isNeededBack) this.#call.end(roomNeededError());
+    }, ROOM_CHECK_MS);
     try {
       await this.#sendDatabase();
     } finally {
+      stopChecking();
       places.release();
     }
     this.#call.end(null);
@@ -140,7 +146,6 @@ class SnapshotCall implements StreamReceiver {
   /** Resolves when the next message may be sent; rejects when the client is gone. */
   async #send(message: Omit<SnapshotResponse, 'header'>): Promise<void> {
     this.#closed.signal.throwIfAborted();
-    if (this.#dependencies.server.backend.space.isNeededBack) throw roomNeededError();
     const hasRoom = this.#call.write(SnapshotResponse.encode(message));
     // If this write ended the call, `drained` will never be called.
     this.#closed.signal.throwIfAborted();
@@ -158,12 +163,11 @@ class SnapshotCall implements StreamReceiver {
    * disconnected, and so is one that has stopped reading while the disk is nearly full.
    */
   async #waitForClient(): Promise<void> {
-    const { server, clock, places } = this.#dependencies;
+    const { clock, places } = this.#dependencies;
     const startMs = clock.nowMs();
     const stopChecking = clock.setInterval(() => {
       const isSlow = clock.nowMs() - startMs >= this.#patienceMs;
-      if (server.backend.space.isNeededBack) this.#call.end(roomNeededError());
-      else if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
+      if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
       else if (clock.nowMs() - startMs >= STALLED_MS) void this.#endIfDiskIsLow();
     }, PATIENCE_CHECK_MS);
     await new Promise<void>((resolve) => {

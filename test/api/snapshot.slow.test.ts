@@ -230,6 +230,24 @@ describe('Maintenance.Snapshot', () => {
     assert.deepEqual(endedOf([call]), [0]);
   });
 
+  it('gives back the space that its member needs, also before the first message', async (test) => {
+    const backend = await openBackend(test, numberedPairs(3000, 500));
+    const clock = new ManualClock();
+    const call = new RecordedCall(backend, methodOf(backend, clock));
+    const freeze = backend.freeze.bind(backend);
+    test.mock.method(backend, 'freeze', async () => {
+      const state = await freeze();
+      backend.space.isNeededBack = true;
+      clock.advance(100);
+      assert.notEqual(call.error, undefined);
+      return state;
+    });
+    await call.ask();
+    assert.match(`${call.error?.message}`, /keeps disk space/);
+    await until(() => backend.openViewCount === 0);
+    assert.deepEqual(call.messages, []);
+  });
+
   it('ends with an error if the store is closed meanwhile', async (test) => {
     const backend = await openBackend(test, numberedPairs(3000, 500));
     const call = new RecordedCall(backend);
