@@ -15,6 +15,8 @@ export interface RoomReport {
   readonly isOutOfService: boolean;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;
+  /** It lacks committed entries, and can free the room for them. */
+  readonly asksToWait: boolean;
 }
 
 /** The query of an asker whose own report concerns members with room, too. */
@@ -28,7 +30,8 @@ export function decodeRoomReport(text: string): RoomReport {
   const snapshotBytes = fields.get('snapshotBytes');
   const isOutOfService = fields.get('isOutOfService') === true;
   const refusesPuts = fields.get('refusesPuts') === true;
+  const asksToWait = fields.get('asksToWait') === true;
   if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
-    return { state, appliedIndex, snapshotBytes, isOutOfService, refusesPuts };
+    return { state, appliedIndex, snapshotBytes, isOutOfService, refusesPuts, asksToWait };
   throw new PeerRequestError('not a report about disks');
 }

@@ -54,6 +54,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       appliedIndex: 7,
       snapshotBytes: 0,
       refusesPuts: false,
+      asksToWait: false,
       isOutOfService: false,
     }),
     standing: async () => FACTS.standing,

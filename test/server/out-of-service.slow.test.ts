@@ -1,6 +1,6 @@
 /** What clients see while another program fills disks, in virtual time. `cluster/full-disk` has real sockets. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { Findings } from '../../src/findings/index.js';
 import {
@@ -12,6 +12,7 @@ import {
   WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { AlarmType } from '../../src/server/index.js';
+import { roomFor } from '../../src/storage/space-budget.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
@@ -21,6 +22,8 @@ const MIB = 2 ** 20;
 const ROOMY_BYTES = 1e12;
 /** A report of 0 is checked with a write, which a simulated disk would take. */
 const LAST_BYTES = 1;
+/** Two do not fit into one append. */
+const LARGE_PUT = { key: Buffer.from('large'), value: Buffer.alloc(600_000) };
 const KEY = Buffer.from('key');
 const NO_SPACE = /database space exceeded/;
 
@@ -111,6 +114,50 @@ async function start(options: SimClusterOptions = {}) {
         for (const { disk } of filled) disk.freeBytes = freeBytes + LAST_BYTES;
         await cluster.run(250);
       }
+    },
+    /**
+     * Until `isOver`, this member frees the room for one large put a second, and a client sends one every 400 ms.
+     * If it `awaitsAnswers`, it has one under way at most.
+     */
+    async crawl(
+      machine: SimMachine,
+      { awaitsAnswers = false, isOver = (): boolean => false } = {},
+    ) {
+      const { disk, server = assert.fail() } = machine;
+      const freeing = mock.getter(server.store, 'isFreeing', () => true);
+      const puts = { sent: 0, answered: 0 };
+      for (let ms = 0; ms < 16_000 && !isOver(); ms += 50) {
+        const empty = { freeBytes: 0, sizeBytes: Infinity };
+        const reserveBytes = -roomFor('catchUp', empty, server.backend.knownSizeBytes);
+        const freedBytes = ms % 1000 === 950 ? 3 * LARGE_PUT.value.length : 0;
+        disk.freeBytes = reserveBytes + freedBytes;
+        if (ms % 400 === 0 && !(awaitsAnswers && puts.sent > puts.answered)) {
+          puts.sent++;
+          clientOf(leader)
+            .call(KV.methods.put, LARGE_PUT)
+            .then(
+              () => puts.answered++,
+              (error) => load.failures.push(`${leader.name}: ${error}`),
+            );
+        }
+        await cluster.run(50);
+      }
+      freeing.mock.restore();
+      return puts;
+    },
+    /** A client begins a snapshot and stops reading. The result gets the reason of its end. */
+    async holdSnapshot(machine: SimMachine): Promise<{ reason: string }> {
+      await cluster.settle(clientOf(machine).call(KV.methods.put, LARGE_PUT));
+      const end = { reason: '' };
+      const stream = clientOf(machine).open(Maintenance.methods.snapshot.path, {
+        take() {},
+        ended(reason) {
+          end.reason = reason;
+        },
+      });
+      stream?.stopReading();
+      stream?.send(Buffer.alloc(0));
+      return end;
     },
     async assertNoWatchIsSilent(): Promise<void> {
       const { revision } = load;
@@ -313,26 +360,71 @@ test('a member that is out of service returns for reads and deletions if it is n
   assert.deepEqual(await cluster.keysAt(follower), ['kept']);
 });
 
-test('a snapshot that keeps the space of a member ends before the member would leave', async () => {
-  const { cluster, follower, watches, clientOf } = await start();
-  const large = { key: Buffer.from('large'), value: Buffer.alloc(200_000) };
-  await cluster.settle(clientOf(follower).call(KV.methods.put, large));
-  let reason = '';
-  const stream = clientOf(follower).open(Maintenance.methods.snapshot.path, {
-    take() {},
-    ended(text) {
-      reason = text;
-      cluster.scheduler.after(800, () => {
-        follower.disk.freeBytes = ROOMY_BYTES;
-      });
-    },
+for (const crawls of [false, true]) {
+  const title = crawls ? 'takes entries too slowly' : 'takes no entry';
+  test(`a snapshot that keeps the space of a member that ${title} ends before the member would leave`, async () => {
+    const { cluster, follower, load, watches, crawl, holdSnapshot } = await start();
+    const end = await holdSnapshot(follower);
+    const hasEnded = (): boolean => end.reason !== '';
+    follower.disk.freeBytes = 17 * MIB;
+    await (crawls ? crawl(follower, { isOver: hasEnded }) : cluster.until(hasEnded));
+    assert.match(end.reason, /keeps disk space/);
+    await cluster.run(800);
+    follower.disk.freeBytes = ROOMY_BYTES;
+    await cluster.run(8000);
+    assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
   });
-  stream?.stopReading();
-  stream?.send(Buffer.alloc(0));
-  follower.disk.freeBytes = 17 * MIB;
-  await cluster.run(8000);
-  assert.match(reason, /keeps disk space/);
-  assert.ok(watches.every(({ ends }) => ends === 0));
+}
+
+test('a snapshot goes on beside a member that waits for room now and then, but keeps up', async () => {
+  const { cluster, follower, load, watches, holdSnapshot } = await start();
+  const end = await holdSnapshot(follower);
+  for (let round = 0; round < 10; round++) {
+    follower.disk.freeBytes = 17 * MIB;
+    await cluster.run(1000);
+    follower.disk.freeBytes = 21 * MIB;
+    await cluster.run(200);
+  }
+  assert.equal(end.reason, '');
+  assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
+});
+
+test('puts wait for a member that frees space, and it stays in service', async () => {
+  const { follower, load, watches, crawl } = await start();
+  const { answered } = await crawl(follower, { awaitsAnswers: true });
+  assert.ok(answered >= 10, `${answered} large puts`);
+  assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
+});
+
+test('puts do not wait for a member that has nothing to free, and once for one that asks for ever', async () => {
+  for (const isStuck of [false, true]) {
+    const { cluster, leader, follower, load } = await start();
+    load.isOn = false;
+    follower.disk.freeBytes = 17 * MIB;
+    await cluster.run(1100);
+    const { space } = follower.server?.raft ?? assert.fail();
+    // While a measurement of its disk hangs, a member repeats its last answer.
+    const report = { ...space.answer(false), asksToWait: true };
+    if (isStuck) mock.method(space, 'answer', () => report);
+    const longMs: number[] = [];
+    for (let put = 0; put < 60; put++) {
+      const startMs = cluster.scheduler.nowMs;
+      await cluster.put('key', leader);
+      if (cluster.scheduler.nowMs - startMs > 100) longMs.push(cluster.scheduler.nowMs - startMs);
+      await cluster.run(50);
+    }
+    assert.equal(longMs.length, Number(isStuck), `puts took ${longMs} ms`);
+  }
+});
+
+test('a member that frees space too slowly although puts wait leaves before its calls time out', async () => {
+  const { cluster, follower, load, crawl, assertNoWatchIsSilent } = await start();
+  await crawl(follower);
+  assert.deepEqual(load.failures, []);
+  assert.ok(isOut(follower));
+  await assertNoWatchIsSilent();
+  follower.disk.freeBytes = ROOMY_BYTES;
+  await cluster.until(() => serves(follower));
 });
 
 test('a disk that hovers at the end of the reserve sends its clients away once', async () => {

@@ -21,6 +21,7 @@ function problemOf(states: string, size = states.length): Promise<string | undef
       appliedIndex: 1,
       snapshotBytes: 0,
       refusesPuts: false,
+      asksToWait: false,
       isOutOfService: stateAt(url) === 'F',
     }),
     fact: fact as ClusterQueries['fact'],

@@ -19,6 +19,7 @@ function measured({ freeMib, ...facts }: Facts): rules.Measurements {
     isFreeing: false,
     hasReader: false,
     refusedIndex: 0,
+    lastIndex: 0,
     hasCaughtUp: false,
     role: 'follower',
     others: [other(2n, 'ample'), other(3n, 'ample')],
@@ -57,13 +58,28 @@ test('it leaves service when it refuses a committed entry, and returns when it h
   assert.equal(after(CHECK_MS, { freeMib: 50, hasCaughtUp: true }, returning).state, 'full');
 });
 
-test('while it frees space, it leaves only if it takes no entry for seconds', () => {
+test('while it frees space, it leaves only if an entry that was committed seconds ago is missing', () => {
   const freeing = { freeMib: 20, isFreeing: true };
   let standing = rules.START as rules.Standing;
-  for (let refusedIndex = 1; refusedIndex < 10; refusedIndex++)
-    standing = after(PATIENCE_MS, { ...freeing, refusedIndex }, standing);
+  for (let lastIndex = 0; lastIndex < 100; lastIndex += 10)
+    standing = after(
+      PATIENCE_MS,
+      { ...freeing, lastIndex, refusedIndex: lastIndex + 10 },
+      standing,
+    );
   assert.equal(standing.state, 'tight');
-  assert.equal(after(CHECK_MS, { ...freeing, refusedIndex: 9 }, standing).state, 'leaving');
+  const next = (facts: Partial<Facts>) => after(CHECK_MS, { ...freeing, ...facts }, standing).state;
+  assert.equal(next({ lastIndex: 99, refusedIndex: 110 }), 'leaving');
+  assert.equal(next({ lastIndex: 100, refusedIndex: 110 }), 'tight');
+});
+
+test('the time in which it is behind for another reason does not count', () => {
+  const behind = { freeMib: 20, isFreeing: true, lastIndex: 1 };
+  const refusing = { ...behind, refusedIndex: 100 };
+  const slow = after(60_000, behind, after(FULL_AFTER_MS, refusing));
+  assert.equal(after(FULL_AFTER_MS, refusing, slow).state, 'tight');
+  assert.equal(after(FULL_AFTER_MS + CHECK_MS, refusing, slow).state, 'leaving');
+  assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, slow).refusedMs, 0);
 });
 
 test('a quorum lacks room only if a full member is missing from it', () => {
@@ -103,6 +119,7 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
     wantedBytes: fc.constantFrom(0, 0, 100 * MIB),
     isFreeing: fc.boolean(),
     refusedIndex: fc.nat(2),
+    lastIndex: fc.nat(2),
     hasCaughtUp: fc.boolean(),
     role: fc.constantFrom('leader', 'follower', 'follower', 'learner'),
     others: fc.subarray([other(2n, 'full'), other(3n, 'ample')]),

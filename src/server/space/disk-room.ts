@@ -8,7 +8,8 @@ import type { AppendRoom } from '../replication/append-gate.js';
 import { SNAPSHOT_BYTES } from '../snapshots/index.js';
 import { type Cost, type CostSource, costOf, plainBytesOf } from './entry-cost.js';
 
-const NO_REQUEST = new Uint8Array(0);
+const requestOf = ({ type, data }: Entry): Uint8Array =>
+  type === EntryType.normal ? data : new Uint8Array(0);
 
 export interface DiskRoomDependencies extends CostSource {
   readonly disk: Disk;
@@ -108,21 +109,19 @@ export class DiskRoom implements AppendRoom {
     if (this.#recentBytes >= ROOM_STEP_BYTES) this.onStale();
   }
 
-  /** Whether committed entries were refused since the last call. Another member has applied `appliedIndex`. */
-  takeRefusal(appliedIndex: number): boolean {
+  /** The newest committed entry if any were refused since the last call, or 0. Another member has applied `appliedIndex`. */
+  takeRefusal(appliedIndex: number, lastIndex: number): number {
     this.#committedIndex = Math.max(this.#committedIndex, appliedIndex);
-    const isCommitted = this.#refusedIndex <= this.#committedIndex;
+    const firstIndex = this.refusedBytes === SNAPSHOT_BYTES ? 0 : this.#refusedIndex;
     this.#refusedIndex = Infinity;
-    return isCommitted || this.refusedBytes === SNAPSHOT_BYTES;
+    return firstIndex <= this.#committedIndex ? Math.max(this.#committedIndex, lastIndex + 1) : 0;
   }
 
   takes(entries: readonly Entry[], committedIndex: number): boolean {
     this.#committedIndex = Math.max(this.#committedIndex, committedIndex);
     const last = entries.at(-1);
     if (this.#priced === undefined || this.#priced.last !== last) {
-      const requests = entries.map(({ type, data }) =>
-        type === EntryType.normal ? data : NO_REQUEST,
-      );
+      const requests = entries.map(requestOf);
       const sizeBytes = this.sizeOf(requests);
       if (sizeBytes <= this.leftFor('put')) return this.#take(sizeBytes);
       this.#priced = { last, cost: this.costOf(requests) };

@@ -26,9 +26,7 @@ export interface CostSource {
 
 /** Without decoding: the bytes of each entry, in the WAL and in the store. */
 export function plainBytesOf(entries: readonly Uint8Array[]): number {
-  let sizeBytes = 0;
-  for (const { length } of entries) sizeBytes += 2 * length + RECORD_BYTES;
-  return sizeBytes;
+  return entries.reduce((sum, { length }) => sum + 2 * length + RECORD_BYTES, 0);
 }
 
 /** An estimate from the present state. Both branches of a transaction count. */

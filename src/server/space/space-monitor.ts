@@ -64,6 +64,7 @@ export class SpaceMonitor {
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
       refusesPuts: this.#standing.isAlarmOverdue,
+      asksToWait: this.#standing.asksToWait,
     };
   }
 
@@ -109,7 +110,8 @@ export class SpaceMonitor {
       wantedBytes: backend.space.wantedBytes,
       isFreeing: this.#free(),
       hasReader: backend.openViewCount > 0,
-      refusedIndex: room.takeRefusal(appliedIndex) ? driver.lastIndex + 1 : 0,
+      refusedIndex: room.takeRefusal(appliedIndex, driver.lastIndex),
+      lastIndex: driver.lastIndex,
       hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning'),
       ...owner.quorum(),
     };
@@ -124,7 +126,7 @@ export class SpaceMonitor {
     if (wasFull && !this.isFull) logger.info('the disk has room for puts again');
     service.set(rules.STATES[standing.state].phase);
     room.followerWork = rules.followerWork(standing, now);
-    room.quorumBytes = driver.isLeader ? rules.underWayBytes(now) : Infinity;
+    room.quorumBytes = driver.isLeader ? rules.underWayBytes(standing, now) : Infinity;
     const isShort = room.leftFor('put') <= 0 || now.wantedBytes > 0 || this.isFull;
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;

@@ -31,8 +31,9 @@ export interface Measurements {
   readonly isFreeing: boolean;
   /** When a reader ends there will be something to free, and that needs the reserve. */
   readonly hasReader: boolean;
-  /** The first entry that this member refuses although it is committed; 0 if there is none. */
+  /** While this member refuses committed entries, the newest one that it knows of; otherwise 0. */
   readonly refusedIndex: number;
+  readonly lastIndex: number;
   /** A linearizable read has succeeded since the member began to return. */
   readonly hasCaughtUp: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
@@ -47,11 +48,15 @@ export const START = {
   state: 'ample' as SpaceState,
   /** No room for puts, not counting the time of freeing. */
   stuckMs: 0,
-  /** It refuses this very entry. */
-  refusedIndex: 0,
+  /** The committed entry that its clients wait for. Taking earlier ones does not help them, so it does not stop the time. */
+  awaitedIndex: 0,
   refusedMs: 0,
   /** A reader has kept tables meanwhile, so freeing gets all its time. */
   hadReader: false,
+  /** It can free the room for what it refuses, but perhaps more slowly than the others take puts. */
+  asksToWait: false,
+  /** Another member has asked that. */
+  askedMs: 0,
   leavingMs: 0,
   /** Full disks leave no quorum for puts. */
   noQuorumMs: 0,
@@ -64,13 +69,15 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const { refusedIndex, role } = now;
   const hasRoom = now.roomFor('put') > 0 && now.wantedBytes === 0;
   const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
-  const isRefusing = refusedIndex > 0 && refusedIndex === last.refusedIndex;
-  const refusedMs = isRefusing ? last.refusedMs + CHECK_MS : 0;
-  const hadReader = now.hasReader || (isRefusing && last.hadReader);
-  const timed = { ...last, stuckMs, refusedIndex, refusedMs, hadReader };
+  const isBehind = now.lastIndex < last.awaitedIndex && (refusedIndex > 0 || !hasRoom);
+  const awaitedIndex = isBehind ? last.awaitedIndex : refusedIndex;
+  const refusedMs = isBehind ? last.refusedMs + (refusedIndex > 0 ? CHECK_MS : 0) : 0;
+  const hadReader = now.hasReader || (awaitedIndex > 0 && last.hadReader);
+  const timed = { ...last, stuckMs, awaitedIndex, refusedMs, hadReader };
   const state = stateOf(timed, now);
+  const asksToWait = isInService(state) && awaitedIndex > 0 && (now.isFreeing || hadReader);
   const leaves = isInService(last.state) && !isInService(state);
-  invariant(!leaves || isRefusing, 'only a member that refuses committed entries leaves service');
+  invariant(!leaves || isBehind, 'only a member that refuses committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
   // One that is out of service counts as full, also to itself, so that it returns if it is needed.
   const areFull = now.others.map((other) => other.state === 'full' || other.isOutOfService);
@@ -80,7 +87,8 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
   const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
   const isAlarmOverdue = role === 'leader' && noQuorumMs > (canLogAlarm(now) ? PATIENCE_MS : 0);
-  return { ...timed, state, leavingMs, noQuorumMs, isAlarmOverdue };
+  const askedMs = now.others.some((other) => other.asksToWait) ? last.askedMs + CHECK_MS : 0;
+  return { ...timed, state, asksToWait, askedMs, leavingMs, noQuorumMs, isAlarmOverdue };
 }
 
 const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
@@ -123,7 +131,8 @@ export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Meas
 }
 
 /** The alarm and the deletions follow the puts in the log. So those may take only a part of a quorum's reserves. */
-export function underWayBytes(now: Measurements): number {
+export function underWayBytes({ askedMs }: Standing, now: Measurements): number {
+  if (askedMs > 0 && askedMs <= PATIENCE_MS) return 0;
   const reserves = othersInService(now).map(({ state = 'ample', snapshotBytes = 0 }) =>
     state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
   );

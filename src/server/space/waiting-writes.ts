@@ -54,8 +54,8 @@ export class WaitingWrites implements WriteRoom {
     // A follower counts its entries when they come back from the leader.
     const sizeBytes = driver.isLeader ? room.sizeOf(entries) : 0;
     if (driver.isLeader && sizeBytes > room.leftFor('put')) return false;
+    propose();
     room.promise(sizeBytes);
-    this.#propose(sizeBytes, propose);
     return true;
   }
 
@@ -96,8 +96,9 @@ export class WaitingWrites implements WriteRoom {
     }
     if (batch.length === 0) return;
     try {
-      this.#propose(promisedBytes, () => driver.propose(batch.map(({ entry }) => entry)));
+      driver.propose(batch.map(({ entry }) => entry));
     } catch (error) {
+      room.promise(-promisedBytes);
       if (!(error instanceof ProposalDroppedError)) throw error;
       for (const write of batch) this.#keep(write);
     }
@@ -127,14 +128,5 @@ export class WaitingWrites implements WriteRoom {
     if (write.refuse === undefined && this.#waitingBytes > this.#maxBytes) return;
     this.#waiting.push(write);
     this.#waitingBytes += write.entry.length + ENTRY_OVERHEAD_BYTES;
-  }
-
-  #propose(promisedBytes: number, propose: () => void): void {
-    try {
-      propose();
-    } catch (error) {
-      this.#dependencies.room.promise(-promisedBytes);
-      throw error;
-    }
   }
 }

@@ -17,8 +17,8 @@ const FULL_DISKS: Bias = {
 export const SERVICE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member leaves service for entries that nobody has committed': {
     plant: instead(DiskRoom.prototype, 'takeRefusal', {
-      value(this: DiskRoom) {
-        return takeRefusal.call(this, Number.MAX_SAFE_INTEGER);
+      value(this: DiskRoom, _: number, lastIndex: number) {
+        return takeRefusal.call(this, Number.MAX_SAFE_INTEGER, lastIndex);
       },
     }),
     bias: FULL_DISKS,
