@@ -15,7 +15,7 @@ export interface RoomReport {
   readonly isOutOfService: boolean;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;
-  /** It lacks committed entries, and can free the room for them. */
+  /** It falls behind because puts come faster than it frees its dead records. */
   readonly asksToWait: boolean;
 }
 

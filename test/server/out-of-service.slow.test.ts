@@ -24,6 +24,7 @@ const ROOMY_BYTES = 1e12;
 const LAST_BYTES = 1;
 /** Two do not fit into one append. */
 const LARGE_PUT = { key: Buffer.from('large'), value: Buffer.alloc(600_000) };
+const DEAD_BYTES = 100 * MIB;
 const KEY = Buffer.from('key');
 const NO_SPACE = /database space exceeded/;
 
@@ -121,11 +122,12 @@ async function start(options: SimClusterOptions = {}) {
      */
     async crawl(
       machine: SimMachine,
-      { awaitsAnswers = false, isOver = (): boolean => false } = {},
+      { awaitsAnswers = false, deadBytes = DEAD_BYTES, isOver = (): boolean => false } = {},
     ) {
       const { disk, server = assert.fail() } = machine;
       const freeing = mock.getter(server.store, 'isFreeing', () => true);
-      const puts = { sent: 0, answered: 0 };
+      mock.getter(server.backend, 'deadBytes', () => deadBytes);
+      const puts = { sent: 0, answered: 0, longestMs: 0 };
       for (let ms = 0; ms < 16_000 && !isOver(); ms += 50) {
         const empty = { freeBytes: 0, sizeBytes: Infinity };
         const reserveBytes = -roomFor('catchUp', empty, server.backend.knownSizeBytes);
@@ -133,10 +135,14 @@ async function start(options: SimClusterOptions = {}) {
         disk.freeBytes = reserveBytes + freedBytes;
         if (ms % 400 === 0 && !(awaitsAnswers && puts.sent > puts.answered)) {
           puts.sent++;
+          const startMs = scheduler.nowMs;
           clientOf(leader)
             .call(KV.methods.put, LARGE_PUT)
             .then(
-              () => puts.answered++,
+              () => {
+                puts.answered++;
+                puts.longestMs = Math.max(puts.longestMs, scheduler.nowMs - startMs);
+              },
               (error) => load.failures.push(`${leader.name}: ${error}`),
             );
         }
@@ -396,35 +402,71 @@ test('puts wait for a member that frees space, and it stays in service', async (
   assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
 });
 
-test('puts do not wait for a member that has nothing to free, and once for one that asks for ever', async () => {
-  for (const isStuck of [false, true]) {
-    const { cluster, leader, follower, load } = await start();
-    load.isOn = false;
-    follower.disk.freeBytes = 17 * MIB;
-    await cluster.run(1100);
-    const { space } = follower.server?.raft ?? assert.fail();
-    // While a measurement of its disk hangs, a member repeats its last answer.
-    const report = { ...space.answer(false), asksToWait: true };
-    if (isStuck) mock.method(space, 'answer', () => report);
-    const longMs: number[] = [];
-    for (let put = 0; put < 60; put++) {
-      const startMs = cluster.scheduler.nowMs;
-      await cluster.put('key', leader);
-      if (cluster.scheduler.nowMs - startMs > 100) longMs.push(cluster.scheduler.nowMs - startMs);
-      await cluster.run(50);
-    }
-    assert.equal(longMs.length, Number(isStuck), `puts took ${longMs} ms`);
+test('a leader with room does not hand over because puts wait for a follower', async () => {
+  const { cluster, leader, follower, crawl } = await start({ names: ['a', 'b', 'c', 'd', 'e'] });
+  leader.disk.freeBytes = 200 * MIB;
+  const endMs = cluster.scheduler.nowMs + 4000;
+  const { longestMs } = await crawl(follower, { isOver: () => cluster.scheduler.nowMs > endMs });
+  assert.ok(longestMs > 250 && leader.server?.isLeader);
+});
+
+test('puts do not wait for a member that lacks little', async () => {
+  const server = { maxUnappliedBytes: 64 * MIB };
+  const { cluster, leader, follower, load, holdSnapshot } = await start({ server });
+  load.isOn = false;
+  await holdSnapshot(follower);
+  mock.getter(follower.server?.backend ?? assert.fail(), 'deadBytes', () => DEAD_BYTES);
+  follower.disk.freeBytes = 17 * MIB;
+  while (serves(follower)) {
+    const startMs = cluster.scheduler.nowMs;
+    await cluster.put('key', leader);
+    assert.ok(cluster.scheduler.nowMs - startMs < 100);
+    await cluster.run(100);
   }
 });
 
-test('a member that frees space too slowly although puts wait leaves before its calls time out', async () => {
-  const { cluster, follower, load, crawl, assertNoWatchIsSilent } = await start();
-  await crawl(follower);
-  assert.deepEqual(load.failures, []);
-  assert.ok(isOut(follower));
-  await assertNoWatchIsSilent();
-  follower.disk.freeBytes = ROOMY_BYTES;
-  await cluster.until(() => serves(follower));
+test('puts wait only once for a member that asks for ever', async () => {
+  const { cluster, leader, follower, load } = await start();
+  load.isOn = false;
+  follower.disk.freeBytes = 17 * MIB;
+  await cluster.run(1100);
+  const { space } = follower.server?.raft ?? assert.fail();
+  // While a measurement of its disk hangs, a member repeats its last answer.
+  const report = { ...space.answer(false), asksToWait: true };
+  mock.method(space, 'answer', () => report);
+  const longMs: number[] = [];
+  for (let put = 0; put < 60; put++) {
+    const startMs = cluster.scheduler.nowMs;
+    await cluster.put('key', leader);
+    if (cluster.scheduler.nowMs - startMs > 100) longMs.push(cluster.scheduler.nowMs - startMs);
+    await cluster.run(50);
+  }
+  assert.ok(longMs.length === 1 && Math.max(...longMs) < 3100, `puts took ${longMs} ms`);
+});
+
+for (const putsWait of [false, true]) {
+  const title = putsWait ? 'too slowly although puts wait' : 'too little for puts to wait';
+  test(`a member that frees ${title} leaves before its calls time out`, async () => {
+    const { cluster, follower, load, crawl, assertNoWatchIsSilent } = await start();
+    const { longestMs } = await crawl(follower, { deadBytes: putsWait ? DEAD_BYTES : MIB });
+    assert.equal(longestMs > 250, putsWait, `a put took ${longestMs} ms`);
+    assert.deepEqual(load.failures, []);
+    assert.ok(isOut(follower));
+    await assertNoWatchIsSilent();
+    follower.disk.freeBytes = ROOMY_BYTES;
+    await cluster.until(() => serves(follower));
+  });
+}
+
+test('the last member ends no snapshot, although it was refusing entries when the others ended', async () => {
+  const { cluster, leader, follower, third, load, holdSnapshot } = await start();
+  const first = await holdSnapshot(follower);
+  follower.disk.freeBytes = 17 * MIB;
+  await cluster.until(() => first.reason !== '');
+  load.isOn = false;
+  for (const machine of [leader, third]) machine.kill();
+  await cluster.run(10_000);
+  assert.deepEqual([serves(follower), follower.server?.backend.space.isNeededBack], [true, false]);
 });
 
 test('a disk that hovers at the end of the reserve sends its clients away once', async () => {

@@ -20,6 +20,8 @@ function measured({ freeMib, ...facts }: Facts): rules.Measurements {
     hasReader: false,
     refusedIndex: 0,
     lastIndex: 0,
+    isOutpaced: false,
+    nowMs: 0,
     hasCaughtUp: false,
     role: 'follower',
     others: [other(2n, 'ample'), other(3n, 'ample')],
@@ -73,13 +75,24 @@ test('while it frees space, it leaves only if an entry that was committed second
   assert.equal(next({ lastIndex: 100, refusedIndex: 110 }), 'tight');
 });
 
-test('the time in which it is behind for another reason does not count', () => {
+test('a member that is behind for another reason gets its patience back', () => {
   const behind = { freeMib: 20, isFreeing: true, lastIndex: 1 };
-  const refusing = { ...behind, refusedIndex: 100 };
-  const slow = after(60_000, behind, after(FULL_AFTER_MS, refusing));
-  assert.equal(after(FULL_AFTER_MS, refusing, slow).state, 'tight');
-  assert.equal(after(FULL_AFTER_MS + CHECK_MS, refusing, slow).state, 'leaving');
-  assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, slow).refusedMs, 0);
+  const refusing = after(PATIENCE_MS, { ...behind, refusedIndex: 100 });
+  assert.equal(after(CHECK_MS, { ...behind, refusedIndex: 100 }, refusing).state, 'leaving');
+  const later = after(PATIENCE_MS, behind, refusing);
+  assert.deepEqual([later.state, later.refusedMs], ['tight', 0]);
+  assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, refusing).refusedMs, 0);
+});
+
+test('puts wait for another member by the clock, however few checks there are', () => {
+  const others = [{ ...other(2n, 'tight'), asksToWait: true }, other(3n, 'ample')];
+  let standing: rules.Standing = rules.START;
+  const bytes = [500, 499 + PATIENCE_MS, 500 + PATIENCE_MS, 60_000].map((nowMs) => {
+    const now = measured({ freeMib: 300, role: 'leader', others, nowMs });
+    standing = rules.nextStanding(standing, now);
+    return rules.underWayBytes(standing, now);
+  });
+  assert.deepEqual(bytes, [0, 0, Infinity, Infinity]);
 });
 
 test('a quorum lacks room only if a full member is missing from it', () => {

@@ -70,6 +70,11 @@ export class AppendGate {
     this.#dependencies = dependencies;
   }
 
+  /** So many appends wait that the leader's stream is paused. */
+  get hasPaused(): boolean {
+    return this.#hasPaused;
+  }
+
   /** Throws like {@link RawNode.step}. */
   receive(append: Message): void {
     const { node, driver } = this.#dependencies;

@@ -189,6 +189,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#appends.durableIndex;
   }
 
+  get hasPausedAppends(): boolean {
+    return this.#gate.hasPaused;
+  }
+
   get lastIndex(): number {
     return this.#storage.lastIndex();
   }

@@ -19,7 +19,7 @@ export interface FreeingDependencies {
   readonly snapshots: Pick<MemberSnapshots, 'shrinkLog' | 'forgetEntry'>;
   readonly etcdRollback: Pick<EtcdRollback, 'isOpen'>;
   readonly store: Pick<MvccStore, 'isFreeing' | 'freeSpace'>;
-  readonly backend: Pick<Backend, 'space' | 'consistentIndex' | 'openViewCount' | 'sizeBytes'>;
+  readonly backend: Backend;
 }
 
 /** Returns a step that makes the store and the WAL give up what is optional, and says whether they are at work. */

@@ -27,7 +27,7 @@ export interface PeerRoomsDependencies {
 export type OtherRoom = Partial<RoomReport & { standsStill: boolean }> & Member;
 
 interface Known {
-  report?: Partial<RoomReport>;
+  report?: Partial<RoomReport> | undefined;
   /** It needs the entries after this one. */
   index: number;
   movedMs: number;
@@ -62,12 +62,9 @@ export class PeerRooms {
     const known = this.#knownOf(id);
     if (known.isAsked) return;
     known.isAsked = true;
-    try {
-      known.report = (await queries.room(peerUrls, this.wantsToBeAsked)) ?? OF_ETCD;
-      this.#note(known, known.report.appliedIndex ?? driver.matchIndex(id));
-    } catch {
-      delete known.report;
-    }
+    const answer = queries.room(peerUrls, this.wantsToBeAsked).then((report) => report ?? OF_ETCD);
+    known.report = await answer.catch(() => undefined);
+    if (known.report) this.#note(known, known.report.appliedIndex ?? driver.matchIndex(id));
     known.isAsked = false;
   }
 
@@ -85,9 +82,8 @@ export class PeerRooms {
     const { clock, storage } = this.#dependencies;
     let neededIndex = Infinity;
     for (const { report, index, movedMs } of this.#known.values()) {
-      const canFollow =
-        index + 1 >= storage.oldestIndex() && clock.nowMs() - movedMs < WAL_PATIENCE_MS;
-      if (canFollow && counts(report?.state)) neededIndex = Math.min(neededIndex, index);
+      if (index + 1 < storage.oldestIndex() || clock.nowMs() - movedMs >= WAL_PATIENCE_MS) continue;
+      if (counts(report?.state)) neededIndex = Math.min(neededIndex, index);
     }
     return neededIndex;
   }

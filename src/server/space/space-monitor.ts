@@ -112,6 +112,8 @@ export class SpaceMonitor {
       hasReader: backend.openViewCount > 0,
       refusedIndex: room.takeRefusal(appliedIndex, driver.lastIndex),
       lastIndex: driver.lastIndex,
+      isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
+      nowMs: this.#dependencies.scope.nowMs(),
       hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning'),
       ...owner.quorum(),
     };
@@ -132,10 +134,11 @@ export class SpaceMonitor {
     others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;
     if (isShort || isAnyTight || owner.hasAlarm()) others.ask();
     if (rules.raisesAlarm(standing, now)) owner.spaceExceeded();
-    else if (driver.isLeader && isShort) owner.handOver(rules.successors(standing, now));
-    writes.retry(this, standing.stuckMs >= rules.FULL_AFTER_MS);
+    else if (driver.isLeader && isShort && room.quorumBytes > 0)
+      owner.handOver(rules.successors(standing, now));
+    const waitingCount = writes.retry(this, standing.stuckMs >= rules.FULL_AFTER_MS);
     driver.process();
-    if (!isShort && !this.lacksQuorum && writes.count === 0) return;
+    if (!isShort && !this.lacksQuorum && waitingCount === 0) return;
     this.#busyUntilMs = scope.nowMs() + 2 * rules.CHECK_MS;
     this.#checks.wake();
   }

@@ -34,6 +34,9 @@ export interface Measurements {
   /** While this member refuses committed entries, the newest one that it knows of; otherwise 0. */
   readonly refusedIndex: number;
   readonly lastIndex: number;
+  /** Many appends wait, and freeing all dead records would make room for puts. */
+  readonly isOutpaced: boolean;
+  readonly nowMs: number;
   /** A linearizable read has succeeded since the member began to return. */
   readonly hasCaughtUp: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
@@ -48,15 +51,14 @@ export const START = {
   state: 'ample' as SpaceState,
   /** No room for puts, not counting the time of freeing. */
   stuckMs: 0,
-  /** The committed entry that its clients wait for. Taking earlier ones does not help them, so it does not stop the time. */
+  /** The committed entry that its clients wait for. Taking earlier ones does not help them, so `refusedMs` goes on. */
   awaitedIndex: 0,
   refusedMs: 0,
   /** A reader has kept tables meanwhile, so freeing gets all its time. */
   hadReader: false,
-  /** It can free the room for what it refuses, but perhaps more slowly than the others take puts. */
   asksToWait: false,
-  /** Another member has asked that. */
-  askedMs: 0,
+  /** Since when another member asks puts to wait. Clients wait by the clock, so this is not counted in checks. */
+  askedSinceMs: Infinity,
   leavingMs: 0,
   /** Full disks leave no quorum for puts. */
   noQuorumMs: 0,
@@ -71,13 +73,14 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
   const isBehind = now.lastIndex < last.awaitedIndex && (refusedIndex > 0 || !hasRoom);
   const awaitedIndex = isBehind ? last.awaitedIndex : refusedIndex;
-  const refusedMs = isBehind ? last.refusedMs + (refusedIndex > 0 ? CHECK_MS : 0) : 0;
+  const stepMs = refusedIndex > 0 ? CHECK_MS : -CHECK_MS;
+  const refusedMs = isBehind ? Math.max(0, last.refusedMs + stepMs) : 0;
   const hadReader = now.hasReader || (awaitedIndex > 0 && last.hadReader);
   const timed = { ...last, stuckMs, awaitedIndex, refusedMs, hadReader };
   const state = stateOf(timed, now);
-  const asksToWait = isInService(state) && awaitedIndex > 0 && (now.isFreeing || hadReader);
+  const asksToWait = isInService(state) && awaitedIndex > 0 && !hasRoom && now.isOutpaced;
   const leaves = isInService(last.state) && !isInService(state);
-  invariant(!leaves || isBehind, 'only a member that refuses committed entries leaves service');
+  invariant(!leaves || isBehind, 'only a member that lacks committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
   // One that is out of service counts as full, also to itself, so that it returns if it is needed.
   const areFull = now.others.map((other) => other.state === 'full' || other.isOutOfService);
@@ -87,8 +90,9 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
   const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
   const isAlarmOverdue = role === 'leader' && noQuorumMs > (canLogAlarm(now) ? PATIENCE_MS : 0);
-  const askedMs = now.others.some((other) => other.asksToWait) ? last.askedMs + CHECK_MS : 0;
-  return { ...timed, state, asksToWait, askedMs, leavingMs, noQuorumMs, isAlarmOverdue };
+  const isAsked = now.others.some((other) => other.asksToWait);
+  const askedSinceMs = isAsked ? Math.min(last.askedSinceMs, now.nowMs) : Infinity;
+  return { ...timed, state, asksToWait, askedSinceMs, leavingMs, noQuorumMs, isAlarmOverdue };
 }
 
 const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
@@ -131,8 +135,8 @@ export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Meas
 }
 
 /** The alarm and the deletions follow the puts in the log. So those may take only a part of a quorum's reserves. */
-export function underWayBytes({ askedMs }: Standing, now: Measurements): number {
-  if (askedMs > 0 && askedMs <= PATIENCE_MS) return 0;
+export function underWayBytes({ askedSinceMs }: Standing, now: Measurements): number {
+  if (askedSinceMs <= now.nowMs && now.nowMs < askedSinceMs + PATIENCE_MS) return 0;
   const reserves = othersInService(now).map(({ state = 'ample', snapshotBytes = 0 }) =>
     state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
   );

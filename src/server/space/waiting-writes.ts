@@ -44,10 +44,6 @@ export class WaitingWrites implements WriteRoom {
     this.#dependencies = dependencies;
   }
 
-  get count(): number {
-    return this.#waiting.length;
-  }
-
   ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
     const { room, driver } = this.#dependencies;
     if (this.#verdict.lacksQuorum) return false;
@@ -65,8 +61,8 @@ export class WaitingWrites implements WriteRoom {
     room.onStale();
   }
 
-  /** Call it after each check. A write that has waited too long is dropped, and its client gets a timeout. */
-  retry(verdict: Verdict, isExhausted: boolean): void {
+  /** Call it after each check; returns how many still wait. One that has waited too long is dropped, and times out. */
+  retry(verdict: Verdict, isExhausted: boolean): number {
     const nowMs = this.#dependencies.clock.nowMs();
     const writes = this.#waiting.filter(({ untilMs }) => untilMs > nowMs);
     this.#verdict = verdict;
@@ -75,6 +71,7 @@ export class WaitingWrites implements WriteRoom {
     this.#waitingBytes = 0;
     this.wantedBytes = 0;
     this.#sort(writes);
+    return this.#waiting.length;
   }
 
   #sort(writes: readonly PricedWrite[]): void {

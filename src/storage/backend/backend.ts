@@ -425,6 +425,11 @@ export class Backend {
     return this.#store.queue.liveBytes;
   }
 
+  /** About what rewriting all tables would free. */
+  get deadBytes(): number {
+    return this.knownSizeBytes - this.liveBytes;
+  }
+
   /** Size of the live records, at most {@link sizeBytes} (etcd's dbSizeInUse). */
   sizeInUseBytes(): number {
     return Math.min(this.#store.size.sizeBytes, this.#store.queue.liveBytes);
