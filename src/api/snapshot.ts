@@ -130,7 +130,7 @@ class SnapshotCall implements StreamReceiver {
       logger?.info('sending database snapshot to client', fields);
       const digest = createHash('sha256');
       let remainingBytes = database.sizeBytes;
-      for await (const blob of database.blocks()) {
+      for await (const blob of database.lastBlocks()) {
         digest.update(blob);
         remainingBytes -= blob.length;
         await this.#send({ remainingBytes, blob, version });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { snapshotMethod } from '../../src/api/snapshot.js';
@@ -228,6 +229,37 @@ describe('Maintenance.Snapshot', () => {
     clock.advance(1000);
     await until(() => backend.openViewCount === 0);
     assert.deepEqual(endedOf([call]), [0]);
+  });
+
+  it('keeps only the tables that it has yet to send', async (test) => {
+    const backend = await openBackend(test);
+    const pairs = numberedPairs(400, 100_000);
+    for (const [index, [key, value]] of pairs.entries()) {
+      backend.put('key', key, value);
+      backend.closeEntry(8 + index, 3);
+      if (index % 50 === 49) await backend.space.writeTables();
+    }
+    const linkCount = (): number =>
+      readdirSync(backend.path, { recursive: true }).filter((name) =>
+        /frozen-.*ldb$/.test(`${name}`),
+      ).length;
+    const areKept = (): boolean[] =>
+      [0, 399].map((index) => backend.isKept(pairs[index]?.[0] ?? assert.fail()));
+    const call = new RecordedCall(backend);
+    call.room = 1;
+    const ended = call.ask();
+    await once(call, 'full');
+    const firstCount = linkCount();
+    assert.deepEqual(areKept(), [true, true]);
+    call.drain(900);
+    await once(call, 'full');
+    assert.ok(linkCount() <= firstCount / 2, `${linkCount()} of ${firstCount} links are left`);
+    assert.deepEqual(areKept(), [false, true]);
+    await backend.space.defragment(systemClock);
+    call.drain(Number.POSITIVE_INFINITY);
+    await ended;
+    assert.deepEqual((await readContent(call.file)).get('key'), pairs);
+    assert.equal(linkCount(), 0);
   });
 
   it('gives back the space that its member needs, also before the first message', async (test) => {

@@ -96,6 +96,12 @@ export class DatabaseSnapshot {
     return writeBoltFile(bucketsOf(this.#state), this.#layout);
   }
 
+  /** Like {@link blocks}, for a reader that may be slow: it keeps only the tables that it has yet to read. Nothing can be read after it. */
+  lastBlocks(): AsyncGenerator<Buffer> {
+    this.#state.releaseAsRead?.();
+    return this.blocks();
+  }
+
   /** Idempotent. */
   close(): Promise<void> {
     this.#ended?.();

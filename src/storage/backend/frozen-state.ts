@@ -16,6 +16,11 @@ export interface FrozenState extends SnapshotPosition {
   visit(bucket: BucketName, visit: RecordVisitor, needsOnlySizes?: boolean): AsyncGenerator<void>;
   /** The files of a store with exactly this state, if it has such. They can be read until it is closed. */
   readonly files?: readonly StoreFile[];
+  /**
+   * The next reading is the last, so it may give back the disk space of the tables that it has passed. The oldest
+   * come first, and hold most of the dead records.
+   */
+  releaseAsRead?(): void;
   /** Idempotent. Iterations that are still running must not continue. */
   close(): Promise<void>;
 }
@@ -23,6 +28,8 @@ export interface FrozenState extends SnapshotPosition {
 /** A state that the database has set aside as files. */
 export interface FrozenFiles extends FrozenState {
   readonly files: readonly StoreFile[];
+  /** The last key, with its bucket's prefix, of the tables that it has given back. */
+  readonly releasedKey?: Buffer | undefined;
   /** Called once when the state is closed. */
   onClosed: () => void;
   /** Ends all reading with `reason`. */

@@ -21,8 +21,10 @@ import {
   manifestFiles,
   NewestRecords,
   type RecordVisitor,
+  type TableFile,
   type TableSource,
   tableName,
+  userKeyOf,
   walkTables,
 } from './leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
@@ -43,6 +45,9 @@ export class FrozenTables implements FrozenFiles {
   readonly #deleted: DeletedKeys;
   /** Known after the first reading of a bucket. */
   readonly #deadRanges = new Map<BucketName, DeadRangeFinder['ranges']>();
+  /** After {@link releaseAsRead}: the linked tables, in descending order of their last keys. */
+  #unreleased: { readonly table: TableFile; readonly lastKey: Buffer }[] = [];
+  releasedKey: Buffer | undefined;
   #ended: Error | undefined;
   #closing: Promise<void> | undefined;
   /** Called once when the state is closed. */
@@ -150,6 +155,7 @@ export class FrozenTables implements FrozenFiles {
         const records = new NewestRecords(this.#deleted.skipping(visitLiving));
         for await (const _ of walkTables(tables, part, records)) {
           finder.step(records.position);
+          await this.#release(gte, records.position);
           yield;
         }
       }
@@ -160,6 +166,27 @@ export class FrozenTables implements FrozenFiles {
       throw error;
     }
     this.#assertOpen();
+  }
+
+  releaseAsRead(): void {
+    this.#unreleased = this.#manifest.levels
+      .flat()
+      .map((table) => ({ table, lastKey: userKeyOf(table.lastKey) }))
+      .sort((a, b) => b.lastKey.compare(a.lastKey));
+  }
+
+  /** Removes the links of the tables that end before `position`. One that begins in an earlier bucket stays. */
+  async #release(bucketStart: Buffer, position: Uint8Array): Promise<void> {
+    const { disk, path } = this.#tables;
+    for (;;) {
+      const next = this.#unreleased.at(-1);
+      if (next === undefined || next.lastKey.compare(position) >= 0) return;
+      this.#unreleased.pop();
+      if (userKeyOf(next.table.firstKey).compare(bucketStart) < 0) continue;
+      // What cannot be removed now goes with the directory.
+      await disk.remove(join(path, tableName(next.table))).catch(() => {});
+      this.releasedKey = next.lastKey;
+    }
   }
 
   #assertOpen(): void {

@@ -79,6 +79,10 @@ export function joinFrozen(revisions: FrozenFiles, metadata: FrozenFiles): Froze
     term: revisions.term,
     visit: (bucket, visit, needsOnlySizes) =>
       (bucket === 'key' ? revisions : metadata).visit(bucket, visit, needsOnlySizes),
+    releaseAsRead: () => revisions.releaseAsRead?.(),
+    get releasedKey() {
+      return revisions.releasedKey;
+    },
     get files() {
       const inDirectory = metadata.files.map((file) => ({
         ...file,

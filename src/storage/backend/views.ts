@@ -24,7 +24,7 @@ const EVERYTHING: ReadonlyMap<BucketName, ScanRange> = new Map(
 );
 
 /** What can be ended when the database is closed. */
-type OpenView = Pick<BackendView, 'end'>;
+type OpenView = Pick<BackendView, 'end'> & Pick<FrozenFiles, 'releasedKey'>;
 
 export class Views {
   readonly #dependencies: ViewsDependencies;
@@ -51,7 +51,11 @@ export class Views {
 
   /** Whether an open view may keep the table that begins with this revision. */
   keep(firstKey: Buffer): boolean {
-    return [...this.#open.values()].some((lastKey) => firstKey.compare(lastKey.subarray(1)) <= 0);
+    const reaches = (key: Buffer | undefined): boolean =>
+      key !== undefined && firstKey.compare(key.subarray(1)) <= 0;
+    return [...this.#open].some(
+      ([view, lastKey]) => reaches(lastKey) && !reaches(view.releasedKey),
+    );
   }
 
   /** See `Backend.view`. The view contains only the given ranges. */
