@@ -10,6 +10,7 @@ import { type Clock, systemClock } from '../../src/base/clock.js';
 import type { RpcError } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { SnapshotRequest, SnapshotResponse } from '../../src/proto/generated/etcdserverpb.js';
+import { DatabaseSnapshot } from '../../src/server/index.js';
 import { Backend, BUCKET_NAMES } from '../../src/storage/backend/index.js';
 import { roomFor } from '../../src/storage/space-budget.js';
 import type { StreamCall, StreamMethod, StreamReceiver } from '../../src/transport/index.js';
@@ -260,6 +261,22 @@ describe('Maintenance.Snapshot', () => {
     await ended;
     assert.deepEqual((await readContent(call.file)).get('key'), pairs);
     assert.equal(linkCount(), 0);
+  });
+
+  it('does not take the tables that it has given back for damage', async (test) => {
+    const backend = await openBackend(test);
+    for (const [index, [key, value]] of numberedPairs(4, 1_000_000).entries()) {
+      backend.put('key', key, value);
+      backend.closeEntry(8 + index, 3);
+      await backend.space.writeTables();
+    }
+    const database = await DatabaseSnapshot.open(backend);
+    test.after(() => database.close());
+    for await (const _ of database.lastBlocks());
+    await assert.rejects(async () => {
+      for await (const _ of database.blocks());
+    }, /released tables are not read/);
+    await backend.flush();
   });
 
   it('gives back the space that its member needs, also before the first message', async (test) => {

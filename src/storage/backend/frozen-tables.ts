@@ -9,6 +9,7 @@
  */
 
 import { join } from 'node:path';
+import { invariant } from '../../base/invariant.js';
 import { type Disk, hasCode, promised } from '../disk.js';
 import type { BucketName } from './buckets.js';
 import { DeletedKeys } from './deleted-keys.js';
@@ -141,6 +142,11 @@ export class FrozenTables implements FrozenFiles {
   ): AsyncGenerator<void> {
     const tables = { ...this.#tables, skipsChecksums: needsOnlySizes };
     const { gte, lt } = prefixedRange(bucket);
+    // A missing link would be taken for damage.
+    invariant(
+      !this.releasedKey || this.releasedKey.compare(gte) < 0,
+      'released tables are not read',
+    );
     const finder = new DeadRangeFinder();
     const visitLiving: RecordVisitor = (key, source, start, end) => {
       this.#assertOpen();
