@@ -458,7 +458,7 @@ for (const putsWait of [false, true]) {
   });
 }
 
-test('the last member ends no snapshot, although it was refusing entries when the others ended', async () => {
+test('the last member does not claim the space of snapshots for entries that nobody sends any more', async () => {
   const { cluster, leader, follower, third, load, holdSnapshot } = await start();
   const first = await holdSnapshot(follower);
   follower.disk.freeBytes = 17 * MIB;

@@ -84,6 +84,21 @@ test('a member that is behind for another reason gets its patience back', () => 
   assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, refusing).refusedMs, 0);
 });
 
+test('it asks puts to wait only while it refuses them for lack of room that it can free', () => {
+  const outpaced = { freeMib: 20, refusedIndex: 7, isOutpaced: true, isFreeing: true };
+  const asking = after(CHECK_MS, outpaced);
+  const asks = (facts: Partial<Facts>) =>
+    after(CHECK_MS, { ...outpaced, ...facts }, asking).asksToWait;
+  assert.ok(asks({}) && asks({ isFreeing: false, hasReader: true }));
+  const others = [
+    { isFreeing: false },
+    { isOutpaced: false },
+    { refusedIndex: 0 },
+    { freeMib: 60 },
+  ];
+  assert.deepEqual(others.map(asks), [false, false, false, false]);
+});
+
 test('puts wait for another member by the clock, however few checks there are', () => {
   const others = [{ ...other(2n, 'tight'), asksToWait: true }, other(3n, 'ample')];
   let standing: rules.Standing = rules.START;

@@ -64,7 +64,7 @@ export class SpaceMonitor {
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
       refusesPuts: this.#standing.isAlarmOverdue,
-      asksToWait: this.#standing.asksToWait,
+      asksToWait: this.#standing.asksToWait && !service.isOut,
     };
   }
 

@@ -78,7 +78,7 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const hadReader = now.hasReader || (awaitedIndex > 0 && last.hadReader);
   const timed = { ...last, stuckMs, awaitedIndex, refusedMs, hadReader };
   const state = stateOf(timed, now);
-  const asksToWait = isInService(state) && awaitedIndex > 0 && !hasRoom && now.isOutpaced;
+  const asksToWait = refusedIndex > 0 && !hasRoom && now.isOutpaced && (now.isFreeing || hadReader);
   const leaves = isInService(last.state) && !isInService(state);
   invariant(!leaves || isBehind, 'only a member that lacks committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
