@@ -1,34 +1,60 @@
+import { invariant } from '../base/invariant.js';
 import type { RaftCore } from './core.js';
 import { createMessage } from './messages.js';
-import { type EntryId, type Message, MessageType, type NodeId } from './types.js';
+import { type Progress, ProgressState } from './tracker/progress.js';
+import { type EntryId, type Message, MessageType, type NodeId, RaftState } from './types.js';
 
 /**
  * Where the leader and one follower are a quorum, an entry is committed once it is on both disks. The leader
- * *announces* its own acknowledgement to a follower that waits for the entry. That follower then commits a
- * round trip before the leader could tell it to. docs/internals-raft.md has the proof.
+ * *announces* its own acknowledgement of an entry that a follower has proposed. The followers then commit a
+ * round trip before the leader could tell them to. docs/internals-raft.md has the proof.
  */
 
 // The leader.
 
-/** Notes who waits for the entries that were just appended. */
-export function noteProposer(core: RaftCore, proposal: Message): void {
-  if (asksForAnnouncement(core, proposal)) {
-    core.proposers.push({ id: proposal.from, index: core.log.lastIndex() });
-  }
+/** A follower understands announcements if it sends its durable index along. etcd and kvorum up to 0.3.0 do not. */
+export function noteFollower(core: RaftCore, { from, index }: Message): Progress | undefined {
+  const progress = from === core.id ? undefined : core.tracker.get(from);
+  if (progress !== undefined)
+    progress.knowsAnnouncements = index > 0 && core.options.followerCommits;
+  return progress;
 }
 
-/** The leader's disk has the log up to `durableIndex`. */
-export function announceToProposers(core: RaftCore, durableIndex: number): void {
-  const { proposers } = core;
-  for (let next = proposers[0]; next && next.index <= durableIndex; next = proposers[0]) {
-    proposers.shift();
-    announce(core, next.id, next.index);
-  }
+/** The entries of this proposal were just appended. */
+export function noteProposal(core: RaftCore, proposal: Message): void {
+  const proposer = noteFollower(core, proposal);
+  if (proposer !== undefined && profits(core, proposer)) core.awaitedIndex = core.log.lastIndex();
 }
 
-/** The index of a read may have been announced only to the other follower. */
-export function announceToReader(core: RaftCore, request: Message, index: number): void {
-  if (asksForAnnouncement(core, request)) announce(core, request.from, index);
+/** Call it at each tick of the heartbeat. */
+export function noteBeat(core: RaftCore): void {
+  for (const progress of core.tracker.ordered) progress.lags = progress.match < core.commitAtBeat;
+  core.commitAtBeat = core.log.committed;
+}
+
+/** Reads wait for what is announced. So a follower that may be gone gets nothing, nor one that the commit index reaches first. */
+function profits(core: RaftCore, { id, knowsAnnouncements, lags, state }: Progress): boolean {
+  const keepsUp = state === ProgressState.replicate && !lags;
+  return knowsAnnouncements && keepsUp && core.tracker.isQuorumOfTwo(core.id, id);
+}
+
+/**
+ * The leader's disk has the log up to `durableIndex`. All followers hear of it together, or the proposer's client
+ * could reach another one before its write does.
+ */
+export function announce(core: RaftCore, durableIndex: number): void {
+  const { log, tracker } = core;
+  const index = Math.min(durableIndex, core.awaitedIndex);
+  // Only the leader knows the quorum, and a change of members may be about to replace it.
+  if (index <= log.committed || core.pendingConfIndex > log.applied) return;
+  invariant(log.term(index) === core.term, "an announced entry is of the leader's term");
+  for (const progress of tracker.ordered) {
+    if (index <= progress.announced || !profits(core, progress)) continue;
+    progress.announced = index;
+    // `core.send` would make an acknowledgement wait for the writes that have begun since.
+    const fields = { type: MessageType.appendResponse, to: progress.id, index };
+    core.messages.push(createMessage(fields, core.id, core.term));
+  }
 }
 
 /**
@@ -43,23 +69,6 @@ export function visibleIndex(core: RaftCore, durableOf?: (id: NodeId) => number)
       index = Math.max(index, Math.min(announced, durableOf?.(id) || announced));
   }
   return index;
-}
-
-/** A follower asks by sending its durable index along. etcd and kvorum up to 0.3.0 leave the field empty. */
-function asksForAnnouncement(core: RaftCore, { from, index }: Message): boolean {
-  return index > 0 && from !== core.id && core.options.followerCommits;
-}
-
-function announce(core: RaftCore, to: NodeId, index: number): void {
-  const { log, tracker } = core;
-  const progress = tracker.get(to);
-  if (progress === undefined || index <= Math.max(log.committed, progress.announced)) return;
-  // Only the leader knows the quorum, and a change of members may be about to replace it.
-  if (core.pendingConfIndex > log.applied || !tracker.isQuorumOfTwo(core.id, to)) return;
-  progress.announced = index;
-  // `core.send` would make an acknowledgement wait for the writes that have begun since.
-  const fields = { type: MessageType.appendResponse, to, index };
-  core.messages.push(createMessage(fields, core.id, core.term));
 }
 
 // The follower.
@@ -85,5 +94,9 @@ export function noteSynced(core: RaftCore, last: EntryId): void {
 }
 
 function commitWithLeader(core: RaftCore): void {
-  core.log.maybeCommit(Math.min(core.announcedIndex, core.syncedIndex), core.term);
+  const { log, announcedIndex, syncedIndex } = core;
+  const index = Math.min(announcedIndex, syncedIndex);
+  if (!log.maybeCommit(index, core.term)) return;
+  invariant(core.state !== RaftState.leader, 'only a follower commits by an announcement');
+  invariant(index < log.unstable.offset, 'a follower commits by itself only what is on its disk');
 }

@@ -57,6 +57,8 @@ export class RaftCore {
   /** Only in a configuration of two voters that has a witness. */
   witness: WitnessState | undefined;
 
+  /** The highest commit index in any leader's append. This member's log may not reach it yet. */
+  leaderCommit = 0;
   /** Follower only: the index last acknowledged in this term and since the last heartbeat; 0 if none. */
   acknowledgedIndex = 0;
   /** Follower only: the leader of this term has announced that its disk has the log up to here. */
@@ -77,8 +79,10 @@ export class RaftCore {
   pendingConfIndex = 0;
   /** Leader only: approximate size of the data in the log that is not applied yet. */
   uncommittedBytes = 0;
-  /** Leader only: the sender and last entry of each follower's proposal that is being written, in order. */
-  proposers: { readonly id: NodeId; readonly index: number }[] = [];
+  /** Leader only: the last entry whose proposer waits for an announcement. */
+  awaitedIndex = 0;
+  /** Leader only: the commit index at the last heartbeat. */
+  commitAtBeat = 0;
   /** Leader only: reads that wait for a quorum. */
   readOnly = new ReadOnlyQueue();
   /** Leader only: reads that wait for the first commit of the term. */

@@ -171,6 +171,8 @@ function handleAppend(core: RaftCore, message: Message): void {
     core.logger.error('inconsistent append ignored', { from: formatNodeId(from), index });
     return;
   }
+  const isCommitOnly = entries.length === 0 && commit > core.leaderCommit;
+  core.leaderCommit = Math.max(core.leaderCommit, commit);
   if (index <= log.committed) {
     checkCommitted(core, index, logTerm);
     for (const entry of entries) {
@@ -182,12 +184,11 @@ function handleAppend(core: RaftCore, message: Message): void {
     core.send({ type: MessageType.appendResponse, to: from, index: log.committed });
     return;
   }
-  const committedBefore = log.committed;
   const matched = log.maybeAppend({ term: logTerm, index }, entries, commit);
   if (matched !== undefined) {
-    const isCommitOnly = entries.length === 0 && log.committed > committedBefore;
     // The answer would repeat one that is already on its way.
-    if (isCommitOnly && matched === core.acknowledgedIndex && core.options.fewerMessages) return;
+    const isRepeated = isCommitOnly && matched > 0 && matched === core.acknowledgedIndex;
+    if (isRepeated && core.options.fewerMessages) return;
     core.acknowledgedIndex = matched;
     core.send({ type: MessageType.appendResponse, to: from, index: matched });
     return;

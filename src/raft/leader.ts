@@ -1,4 +1,4 @@
-import { announceToProposers, noteProposer } from './announcements.js';
+import { announce, noteBeat, noteFollower, noteProposal } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ProposalDroppedError } from './errors.js';
 import { logAsEtcd } from './etcd-lines.js';
@@ -33,6 +33,7 @@ import {
 export function stepLeader(core: RaftCore, message: Message): void {
   switch (message.type) {
     case MessageType.beat:
+      noteBeat(core);
       broadcastHeartbeat(core);
       return;
     case MessageType.checkQuorum:
@@ -40,7 +41,7 @@ export function stepLeader(core: RaftCore, message: Message): void {
       return;
     case MessageType.propose:
       propose(core, message.entries);
-      noteProposer(core, message);
+      noteProposal(core, message);
       return;
     case MessageType.readIndex:
       handleReadIndex(core, message);
@@ -153,7 +154,7 @@ function handleAppendResponse(core: RaftCore, progress: Progress, response: Mess
     sendAppend(core, progress);
   }
   if (isSelf) {
-    announceToProposers(core, index);
+    announce(core, index);
     return;
   }
   // There is room for more messages, so fill it. The loop ends, because every message uses some of the room
@@ -199,6 +200,7 @@ function handleAppendRejection(core: RaftCore, progress: Progress, response: Mes
 
 function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: Message): void {
   heardFrom(core, progress);
+  noteFollower(core, response);
   progress.appendPaused = false;
   // A probed follower gets an append even if it lacks no entries: its response ends the probe.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {

@@ -1,4 +1,4 @@
-import { announceToReader, visibleIndex } from './announcements.js';
+import { visibleIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { ReadOnlyOption } from './options.js';
 import type { PendingRead } from './read-only.js';
@@ -104,7 +104,6 @@ function answer(core: RaftCore, request: Message, index: number): void {
     core.readStates.push({ index, requestContext });
     return;
   }
-  announceToReader(core, request, index);
   core.send({
     type: MessageType.readIndexResponse,
     to: request.from,

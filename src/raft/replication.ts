@@ -92,11 +92,11 @@ export function broadcastAppend(core: RaftCore): void {
   }
 }
 
-/** Sends a new commit index to the followers that do not reach it by an announcement. */
+/** Sends a new commit index to the followers that may not reach it by an announcement: their disks may hang. */
 export function broadcastCommit(core: RaftCore): void {
   for (const progress of core.tracker.ordered) {
     if (progress.id === core.id) continue;
-    maybeSendAppend(core, progress, progress.announced < core.log.committed);
+    maybeSendAppend(core, progress, !progress.commitsByItself(core.log.committed));
   }
 }
 

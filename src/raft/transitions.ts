@@ -29,7 +29,8 @@ function reset(core: RaftCore, term: number): void {
   core.acknowledgedIndex = 0;
   core.announcedIndex = 0;
   core.syncedIndex = 0;
-  core.proposers = [];
+  core.awaitedIndex = 0;
+  core.commitAtBeat = 0;
   core.resetRandomizedElectionTicks();
   core.leadTransferee = NO_NODE;
   core.leaseBroken = false;

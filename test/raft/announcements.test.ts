@@ -22,6 +22,7 @@ function led(options: Partial<ClusterOptions> = {}): Cluster {
     ...options,
   });
   cluster.elect(1);
+  cluster.tick(1, 1);
   return cluster;
 }
 
@@ -80,10 +81,48 @@ function readIndexAt(cluster: Cluster, id: number): number | undefined {
 }
 
 describe('a follower that has proposed an entry', () => {
-  it('commits it before the leader does', () => {
+  it('commits it before the leader does, and so does the other follower', () => {
     const cluster = led();
     commitsByItself(cluster, 2);
-    assert.deepEqual(appliers(cluster, 'from 2'), [2]);
+    assert.deepEqual(appliers(cluster, 'from 2'), [2, 3]);
+  });
+
+  it('is the only one to hear of it if the other lacks the option, or cannot be reached', () => {
+    const [mixed, broken] = [led({ followerCommits: [true, true, false] }), led()];
+    broken.member(1).node.reportUnreachable(3n);
+    for (const cluster of [mixed, broken]) {
+      const announced = receivers(cluster, isAnnouncement);
+      cluster.member(2).node.propose([bytes('a')]);
+      settleWithoutDisk(cluster, 3);
+      assert.deepEqual(announced, [2n]);
+    }
+  });
+
+  it('gets the commit index while its own disk stands still', () => {
+    const cluster = led();
+    const { node } = cluster.member(2);
+    node.propose([bytes('a')]);
+    settleWithoutDisk(cluster, 2);
+    assert.equal(node.committedIndex, node.lastIndex);
+  });
+
+  it('causes no announcement once it lags by a heartbeat', () => {
+    const cluster = led();
+    const announced = receivers(cluster, isAnnouncement);
+    const counts = ['a', 'b', 'c'].map((text) => {
+      cluster.member(2).node.propose([bytes(text)]);
+      settleWithoutDisk(cluster, 2);
+      cluster.member(1).node.tick();
+      return announced.splice(0).length;
+    });
+    assert.deepEqual(counts, [2, 2, 0]);
+  });
+
+  it('needs no answer from the other follower to a commit that it has made itself', () => {
+    const cluster = led();
+    const acknowledgements = receivers(cluster, isAck);
+    cluster.propose(2, 'a');
+    assert.equal(acknowledgements.length, 2);
   });
 
   for (const [whose, id] of [
@@ -149,20 +188,8 @@ describe('a read', () => {
     });
   }
 
-  it('brings the announcement to a follower that understands it', () => {
-    const appliersAfterRead = (hasOption: boolean): number[] => {
-      const cluster = led({ followerCommits: [true, true, hasOption] });
-      commitsByItself(cluster, 2);
-      const announced = receivers(cluster, isAnnouncement);
-      assert.equal(readIndexAt(cluster, 3), cluster.member(2).node.committedIndex);
-      assert.deepEqual(announced, hasOption ? [3n] : []);
-      return appliers(cluster, 'from 2');
-    };
-    assert.deepEqual([true, false].map(appliersAfterRead), [[2, 3], [2]]);
-  });
-
   it("does not wait for an entry that the asker's own disk lacks", () => {
-    const cluster = led();
+    const cluster = led({ followerCommits: [true, true, false] });
     cluster.loses = isAck;
     cluster.member(2).node.propose([bytes('a')]);
     settleWithoutDisk(cluster, 2);
@@ -194,7 +221,7 @@ describe('the leader announces', () => {
     const cluster = led({ members: 5, voters: 3, learners: 2 });
     assert.deepEqual([commitsByItself(cluster, 4), commitsByItself(cluster, 3)], [false, true]);
     readIndexAt(cluster, 4);
-    assert.deepEqual(appliers(cluster, 'from 3'), [3]);
+    assert.deepEqual(appliers(cluster, 'from 3'), [2, 3]);
   });
 
   it('only with a majority in both halves of a joint configuration', () => {

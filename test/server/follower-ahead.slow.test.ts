@@ -192,3 +192,17 @@ for (const other of ['hangs too', 'is down']) {
     assert.equal(await cluster.settle(leases.requests.renew(7n)), 0);
   });
 }
+
+it('reads go on if the other follower falls silent after a disk has begun to hang', async () => {
+  const { cluster, leader, follower, third, at } = await startCluster();
+  const thirdId = serverOf(third).memberId;
+  const write = (name: string) => at(follower).call(put, { key: Buffer.from(name) });
+  follower.disk.hang();
+  write('committed').catch(() => {});
+  await cluster.run(1000);
+  cluster.network.loses = ({ from }) => from === thirdId;
+  write('new').catch(() => {});
+  await cluster.run(50);
+  const { count } = await cluster.settle(at(leader).call(range, { key }, { timeoutMs: 200 }));
+  assert.equal(count, 0);
+});

@@ -261,6 +261,15 @@ class SimTransport implements RaftTransport {
     this.#network = network;
     this.#life = life;
     this.#cancelLooks = life.setInterval(() => this.#look(), LOOK_INTERVAL_MS);
+    life.atEnd(() => this.#closeStreams());
+  }
+
+  /** The others see the connections of a process end. */
+  #closeStreams(): void {
+    for (const { host } of this.#peers.values()) {
+      const other = this.#network.reach(this.#host, host)?.transport;
+      if (other !== undefined) other.#lost(this.#options.memberId);
+    }
   }
 
   handle(): boolean {

@@ -39,6 +39,10 @@ export class Progress {
   pendingSnapshot = 0;
   /** The highest index that was announced to the follower, which may commit up to there by itself. */
   announced = 0;
+  /** Its last proposal or heartbeat response has shown that it understands announcements. */
+  knowsAnnouncements = false;
+  /** At the last heartbeat, it had not acknowledged what was committed at the one before. */
+  lags = false;
   readonly inflights: Inflights;
   /** The highest commit index sent to the follower. */
   #sentCommit = 0;
@@ -59,6 +63,8 @@ export class Progress {
     copy.appendPaused = this.appendPaused;
     copy.pendingSnapshot = this.pendingSnapshot;
     copy.announced = this.announced;
+    copy.knowsAnnouncements = this.knowsAnnouncements;
+    copy.lags = this.lags;
     copy.#sentCommit = this.#sentCommit;
     return copy;
   }
@@ -114,7 +120,13 @@ export class Progress {
 
   /** Whether sending `commit` could let the follower commit more than before. */
   canBumpCommit(commit: number): boolean {
-    return commit > Math.max(this.#sentCommit, this.announced) && this.#sentCommit < this.next - 1;
+    const isNew = commit > this.#sentCommit && !this.commitsByItself(commit);
+    return isNew && this.#sentCommit < this.next - 1;
+  }
+
+  /** It has the entry on its disk, and the announcement. */
+  commitsByItself(index: number): boolean {
+    return Math.min(this.announced, this.match) >= index;
   }
 
   /** Handles the follower's acknowledgement of `index`; returns false if it contains nothing new. */
