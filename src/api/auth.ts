@@ -26,8 +26,8 @@ import {
   AuthUserRevokeRoleRequest,
 } from '../proto/generated/etcdserverpb.js';
 import { type Requester, RequestKind } from '../proto/internal-request.js';
-import type { KvorumServer } from '../server/index.js';
-import type { AccessLevel, RpcMethod } from '../transport/index.js';
+import type { KvorumServer, ProposalCallback } from '../server/index.js';
+import type { AccessLevel, CallContext, RpcMethod } from '../transport/index.js';
 import { AUTH_RECORD_BYTES, type AuthAmount, type AuthLimits } from './limits/replicated.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
@@ -82,7 +82,7 @@ export function authMethods(
         if (kind === RequestKind.authRoleAdd) checkLength(AuthRoleAddRequest.decode(bytes).name);
         const caller = server.callers.of(context);
         const done = reserving(limits, addedBy(server.auth, kind, bytes), reply);
-        change(server, headers, kind, bytes, caller, done);
+        change(server, headers, kind, bytes, { caller, context }, done);
       }),
     ),
     ...passwordMethods(server, headers, limits),
@@ -123,13 +123,14 @@ function change(
   headers: ResponseHeaders,
   kind: RequestKind,
   body: Buffer,
-  caller: Requester,
+  { caller, context }: { readonly caller: Requester; readonly context: CallContext },
   reply: Reply,
 ): void {
-  server.propose(kind, body, caller, (error, result) => {
+  const applied: ProposalCallback = (error, result) => {
     if (result === undefined) reply(error);
     else reply(null, AuthEnableResponse.encode({ header: headers.message(result.revision) }));
-  });
+  };
+  server.propose(kind, body, caller, applied, context.timeoutMs);
 }
 
 /** This member hashes passwords before it proposes them, so the log and other members never see one. */
@@ -159,7 +160,7 @@ function passwordMethods(
           : server.logins.passwordFields(request.password);
       fields.then((secret) => {
         const body = AuthUserAddRequest.encode({ ...request, ...secret });
-        change(server, headers, RequestKind.authUserAdd, body, caller, done);
+        change(server, headers, RequestKind.authUserAdd, body, { caller, context }, done);
       }, done);
     }),
     unary(methods.userChangePassword.path, 'admin', (bytes, reply, context) => {
@@ -174,7 +175,14 @@ function passwordMethods(
           : server.logins.passwordFields(request.password);
       fields.then((secret) => {
         const body = AuthUserChangePasswordRequest.encode({ name: request.name, ...secret });
-        change(server, headers, RequestKind.authUserChangePassword, body, caller, done);
+        change(
+          server,
+          headers,
+          RequestKind.authUserChangePassword,
+          body,
+          { caller, context },
+          done,
+        );
       }, done);
     }),
   ];

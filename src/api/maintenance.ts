@@ -16,7 +16,13 @@ import {
   StatusResponse,
 } from '../proto/generated/etcdserverpb.js';
 import { RequestKind } from '../proto/internal-request.js';
-import { type Alarm, AlarmType, announcedVersion, type KvorumServer } from '../server/index.js';
+import {
+  type Alarm,
+  AlarmType,
+  announcedVersion,
+  type KvorumServer,
+  type ProposalCallback,
+} from '../server/index.js';
 import type { CallContext, RpcMethod, UnaryMethod } from '../transport/index.js';
 import { defragmentMethod } from './defragment.js';
 import type { ServingState } from './health.js';
@@ -113,7 +119,7 @@ function handleAlarm(
   if (request.action === AlarmAction.ACTIVATE && !isKnown) {
     throw new RpcError(GrpcCode.invalidArgument, 'etcdserver: unknown alarm');
   }
-  server.propose(RequestKind.alarm, bytes, caller, (error, result) => {
+  const applied: ProposalCallback = (error, result) => {
     if (result?.kind !== 'alarm') {
       reply(error ?? new Error('an alarm request was applied with an unexpected result'));
       return;
@@ -123,7 +129,8 @@ function handleAlarm(
       alarm: type as AlarmRequest['alarm'],
     }));
     reply(null, AlarmResponse.encode({ header: headers.message(result.revision), alarms }));
-  });
+  };
+  server.propose(RequestKind.alarm, bytes, caller, applied, context.timeoutMs);
 }
 
 /** An alarm in protobuf's text format, which omits zero fields. */

@@ -59,6 +59,8 @@ export class RaftCore {
 
   /** The highest commit index in any leader's append. This member's log may not reach it yet. */
   leaderCommit = 0;
+  /** Follower only: the leader of this term has said that it carries no stamped proposal into another. */
+  leaderHonoursStamps = false;
   /** Follower only: the index last acknowledged in this term and since the last heartbeat; 0 if none. */
   acknowledgedIndex = 0;
   /** Follower only: the leader of this term has announced that its disk has the log up to here. */
@@ -121,6 +123,8 @@ export class RaftCore {
     switch (fields.type) {
       case MessageType.vote:
       case MessageType.preVote:
+      case MessageType.propose:
+        // The caller sets the term. A proposal has none unless it is stamped.
         this.#queue(createMessage(fields, from));
         break;
       case MessageType.voteResponse:
@@ -131,7 +135,6 @@ export class RaftCore {
       case MessageType.appendResponse:
         this.messagesAfterAppend.push(createMessage(fields, from, this.term));
         break;
-      case MessageType.propose:
       case MessageType.readIndex:
         // Forwarded to the leader as if created there, so the rules for terms do not apply.
         this.#queue(createMessage(fields, from, 0));

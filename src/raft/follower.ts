@@ -82,8 +82,8 @@ function forwardProposal(core: RaftCore, message: Message): void {
 
 /**
  * A member stamps its own read request with its term, which can save the leader a round of heartbeats. It
- * cannot speak for the term of another member. The stamp travels in `logTerm`, because an etcd panics when it
- * has to forward a read request that has a `term`.
+ * cannot speak for the term of another member. The stamp travels in `logTerm`, because the request must
+ * survive a change of leader, and an etcd panics when it has to forward one that has a `term`.
  */
 function readStamp(core: RaftCore, request: Message): number {
   return core.options.fewerMessages && request.from === NO_NODE ? core.term : 0;
@@ -206,8 +206,9 @@ function handleAppend(core: RaftCore, message: Message): void {
   });
 }
 
-function handleHeartbeat(core: RaftCore, { from, commit, context }: Message): void {
+function handleHeartbeat(core: RaftCore, { from, commit, context, logTerm }: Message): void {
   core.log.commitTo(commit);
+  core.leaderHonoursStamps = logTerm === core.term;
   // A leader that misses an acknowledgement asks again after this response, with an empty append.
   core.acknowledgedIndex = 0;
   core.send({ type: MessageType.heartbeatResponse, to: from, context, index: durableStamp(core) });

@@ -69,6 +69,11 @@ export interface RaftOptions {
    * where both have it. Default: false.
    */
   readonly followerCommits?: boolean | undefined;
+  /**
+   * Proposals count only in the term in which they are sent, see `RawNode.proposalTerm`. The owner must not
+   * carry such a proposal into a later term either. Default: false.
+   */
+  readonly stampsProposals?: boolean | undefined;
 }
 
 /** The dependencies of a core. */
@@ -109,6 +114,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
     fewerMessages: options.fewerMessages ?? false,
     followerCommits: options.followerCommits ?? false,
+    stampsProposals: options.stampsProposals ?? false,
   };
   validate(resolved);
   return resolved;

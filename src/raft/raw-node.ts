@@ -165,7 +165,21 @@ export class RawNode {
   propose(batch: readonly Uint8Array[]): void {
     const entries: Entry[] = [];
     for (const data of batch) entries.push({ type: EntryType.normal, term: 0, index: 0, data });
-    this.#step({ type: MessageType.propose, from: this.#core.id, entries });
+    this.#step({
+      type: MessageType.propose,
+      from: this.#core.id,
+      term: this.proposalTerm,
+      entries,
+    });
+  }
+
+  /**
+   * The only term in which what is proposed now can join the log; 0 if that is not known. The proposal is *stamped*:
+   * it has this term like any other message, so members of later terms ignore it, and none has to forward it.
+   */
+  get proposalTerm(): number {
+    const { options, leaderHonoursStamps, term } = this.#core;
+    return options.stampsProposals && (this.isLeader || leaderHonoursStamps) ? term : 0;
   }
 
   /**

@@ -3,6 +3,7 @@ import { payloadsSizeBytes } from './entry-size.js';
 import { RaftInvariantError } from './errors.js';
 import { logAsEtcd } from './etcd-lines.js';
 import { ReadOnlyQueue } from './read-only.js';
+import { broadcastHeartbeat } from './replication.js';
 import {
   EMPTY_BYTES,
   type Entry,
@@ -26,6 +27,7 @@ function reset(core: RaftCore, term: number): void {
   core.leader = NO_NODE;
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
+  core.leaderHonoursStamps = false;
   core.acknowledgedIndex = 0;
   core.announcedIndex = 0;
   core.syncedIndex = 0;
@@ -94,6 +96,8 @@ export function becomeLeader(core: RaftCore): void {
   // The log may contain an unapplied configuration change, so allow no new one until all of it is applied.
   core.pendingConfIndex = core.log.lastIndex();
   appendEntries(core, [{ type: EntryType.normal, term: 0, index: 0, data: EMPTY_BYTES }]);
+  // Followers stamp their proposals only after a heartbeat.
+  if (core.options.stampsProposals) broadcastHeartbeat(core);
   logAsEtcd(core, `became leader at term ${core.term}`, {
     id: formatNodeId(core.id),
     term: core.term,

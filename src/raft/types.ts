@@ -119,7 +119,7 @@ export interface Message {
   readonly type: MessageType;
   readonly to: NodeId;
   readonly from: NodeId;
-  /** The sender's term; 0 if the rules for terms do not apply to the message (proposals, reads). */
+  /** The sender's term; 0 if the rules for terms do not apply to the message (reads, proposals without a stamp). */
   readonly term: number;
   readonly logTerm: number;
   readonly index: number;

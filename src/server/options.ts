@@ -95,6 +95,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   /** Without a flag. The simulation switches these off in some members, which then talk as an etcd does. */
   readonly fewerMessages?: boolean;
   readonly followerCommits?: boolean;
+  readonly stampsProposals?: boolean;
   /** Defragment at the start if that frees at least this many bytes; 0: never. */
   readonly bootstrapDefragThresholdBytes: number;
   /** Compare the data with that of other members before serving clients. */

@@ -47,6 +47,7 @@ export function createRaftNode(
       preVote: options.preVote,
       fewerMessages: options.fewerMessages ?? true,
       followerCommits: options.followerCommits ?? true,
+      stampsProposals: options.stampsProposals ?? true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
       maxInflightBytes: MAX_INFLIGHT_BYTES,

@@ -64,6 +64,8 @@ export interface ReplicaOwner {
   confChangeDecided(index: number, outcome: ConfChangeOutcome): void;
   /** The state of a snapshot replaces this member's state in this step. */
   installed(): void;
+  /** A leader is known now, after another one or none. */
+  leaderChanged(): void;
   /** This member is the leader and has applied all earlier entries. Called once per term. */
   becameLeader(): void;
   /** An applied request has filled the backend, or disks are full. Resolves when the alarm was applied or refused. */
@@ -335,6 +337,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   applied(index: number): void {
     this.#applyLoop.endRun();
+    this.proposals.termApplied(this.#data.state.backend.consistentTerm);
     this.proposals.flush();
     this.reads.applied();
     this.#owner.applied();
@@ -350,6 +353,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     metrics.leaderIs(leader);
     if (leader === NO_NODE) return;
     this.reads.leaderChanged();
+    this.#owner.leaderChanged();
     // Pass waiting requests to the new leader, but later, because Raft is still processing its current step.
     this.#dependencies.clock.setImmediate(() => this.proposals.flush());
   }
@@ -383,6 +387,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   /** The state of a snapshot has replaced this member's state. */
   installed({ metadata }: Snapshot): void {
     this.#applyLoop.restored(metadata);
+    this.proposals.snapshotInstalled();
     this.peers.setPeers(this.#data.state.cluster.members());
     this.#useWitness();
     this.#owner.installed();

@@ -311,6 +311,7 @@ export class KvorumServer {
         this.publisher.found(this.cluster.member(this.memberId));
         this.membershipChanges.installed();
       },
+      leaderChanged: () => this.leases.leaderChanged(),
       becameLeader: () => {
         this.hooks?.tookOver();
         this.#versions.check();
@@ -459,13 +460,14 @@ export class KvorumServer {
   /**
    * Replicates and applies a client's request; `body` is its encoded form. Every member checks the
    * requester's permissions when it applies the request. The callback gets an EtcdError if the request was
-   * refused or its result is unknown.
+   * refused or its result is unknown. A request that is lost with a leader is repeated, unless its client's time is up.
    */
   propose(
     kind: RequestKind,
     body: Uint8Array,
     requester: Requester,
     callback: ProposalCallback,
+    clientTimeoutMs?: number,
   ): void {
     // An unauthenticated caller could otherwise fill the log with requests that all members refuse.
     const isRefused = requester === NOBODY && this.auth.isEnabled;
@@ -475,7 +477,7 @@ export class KvorumServer {
     }
     const isReadByAll = supports(this.cluster.version, 'unusualEncodings') === true;
     const request = isReadByAll ? body : canonicalRequest(kind, body);
-    this.raft.proposals.submit(kind, request, requester, callback);
+    this.raft.proposals.submit(kind, request, requester, callback, clientTimeoutMs);
   }
 
   /** Calls back when this member has applied every write that was acknowledged before the call. */

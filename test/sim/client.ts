@@ -42,7 +42,7 @@ export class SimClient {
     { timeoutMs = 5000 }: { readonly timeoutMs?: number } = {},
   ): Promise<Response> {
     const bytes = method.request.encode(request);
-    const context = { metadata: () => undefined, client: this.#identity };
+    const context = { metadata: () => undefined, client: this.#identity, timeoutMs };
     return new Promise((resolve, reject) => {
       const { process, service } = this.#machine;
       const fail = (code: number, text: string): void => {

@@ -146,7 +146,9 @@ export class Simulation {
         server.fewerMessages ?? new Dice(`${seed} ${name}`).chance(DEPARTURE_PERCENT);
       const followerCommits =
         server.followerCommits ?? new Dice(`${seed} ${name} commits`).chance(DEPARTURE_PERCENT);
-      const own = { leaderPriority, fewerMessages, followerCommits };
+      const stampsProposals =
+        server.stampsProposals ?? new Dice(`${seed} ${name} stamps`).chance(DEPARTURE_PERCENT);
+      const own = { leaderPriority, fewerMessages, followerCommits, stampsProposals };
       const options = { ...server, ...cluster, ...numbered, ...closes, ...own };
       const machine = new SimMachine(
         { name, clockRate, server: options },

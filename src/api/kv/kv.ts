@@ -17,6 +17,7 @@ import {
   isReadOnlyTxn,
   isSerializableTxn,
   type KvorumServer,
+  type ProposalCallback,
   putCost,
   readTxn,
   type StreamedRange,
@@ -140,10 +141,11 @@ class KvHandlers {
       limits: (quotas, caller) => quotas.checkPut(caller, request),
       permissions: (access, caller) => access.checkPut(caller, request),
     });
-    server.propose(RequestKind.put, bytes, server.callers.of(context), (error, result) => {
+    const applied: ProposalCallback = (error, result) => {
       if (result?.kind !== 'put') refuse(responder, failureOf(error));
       else responder.respond(null, putResponse(this.#headers, result));
-    });
+    };
+    server.propose(RequestKind.put, bytes, server.callers.of(context), applied, context.timeoutMs);
   }
 
   deleteRange(bytes: Buffer, responder: Responder, context: CallContext): void {
@@ -154,10 +156,17 @@ class KvHandlers {
       limits: (quotas, caller) => quotas.checkDelete(caller, request.key),
       permissions: (access, caller) => access.checkDeleteRange(caller, request),
     });
-    server.propose(RequestKind.deleteRange, bytes, server.callers.of(context), (error, result) => {
+    const applied: ProposalCallback = (error, result) => {
       if (result?.kind !== 'deleteRange') refuse(responder, failureOf(error));
       else answer(responder, this.#headers, result, deleteRangeResponse);
-    });
+    };
+    server.propose(
+      RequestKind.deleteRange,
+      bytes,
+      server.callers.of(context),
+      applied,
+      context.timeoutMs,
+    );
   }
 
   txn(bytes: Buffer, responder: Responder, context: CallContext): void {
@@ -216,10 +225,11 @@ class KvHandlers {
 
   #proposeTxn(bytes: Buffer, responder: Responder, context: CallContext): void {
     const server = this.#server;
-    server.propose(RequestKind.txn, bytes, server.callers.of(context), (error, result) => {
+    const applied: ProposalCallback = (error, result) => {
       if (result?.kind !== 'txn') refuse(responder, failureOf(error));
       else answer(responder, this.#headers, result, txnResponse);
-    });
+    };
+    server.propose(RequestKind.txn, bytes, server.callers.of(context), applied, context.timeoutMs);
   }
 
   #readOnlyTxn(request: TxnRequest, responder: Responder, context: CallContext): void {
@@ -246,7 +256,7 @@ class KvHandlers {
   compact(bytes: Buffer, responder: Responder, context: CallContext): void {
     const server = this.#server;
     const request = CompactionRequest.decode(bytes);
-    server.propose(RequestKind.compaction, bytes, server.callers.of(context), (error, result) => {
+    const applied: ProposalCallback = (error, result) => {
       if (result?.kind !== 'compaction') {
         refuse(responder, failureOf(error));
         return;
@@ -262,7 +272,14 @@ class KvHandlers {
         () => responder.respond(null, response),
         (failure: unknown) => refuse(responder, failure),
       );
-    });
+    };
+    server.propose(
+      RequestKind.compaction,
+      bytes,
+      server.callers.of(context),
+      applied,
+      context.timeoutMs,
+    );
   }
 
   /**

@@ -13,7 +13,7 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import { RequestKind } from '../../proto/internal-request.js';
-import { type KvorumServer, leaseGrantCost } from '../../server/index.js';
+import { type KvorumServer, leaseGrantCost, type ProposalCallback } from '../../server/index.js';
 import type { LeaseRequests, LeaseTime } from '../../server/leases/index.js';
 import type { CallContext, RpcMethod } from '../../transport/index.js';
 import type { LeaseLimit } from '../limits/replicated.js';
@@ -133,7 +133,7 @@ function handleGrant(
   const body = isComplete ? bytes : LeaseGrantRequest.encode({ ...request, id, ttl });
   const caller = server.callers.of(context);
   const release = limit.reserve(id);
-  server.propose(RequestKind.leaseGrant, body, caller, (error, result) => {
+  const applied: ProposalCallback = (error, result) => {
     release();
     if (result?.kind !== 'leaseGrant') {
       reply(error ?? new Error('a lease was granted with an unexpected result'));
@@ -142,7 +142,8 @@ function handleGrant(
     const { id, ttlSeconds, revision } = result;
     const header = headers.message(revision);
     reply(null, LeaseGrantResponse.encode({ header, id, ttl: ttlSeconds }));
-  });
+  };
+  server.propose(RequestKind.leaseGrant, body, caller, applied, context.timeoutMs);
 }
 
 function handleRevoke(
@@ -154,10 +155,17 @@ function handleRevoke(
 ): void {
   // Decode the request first, so that no malformed request enters the log.
   LeaseRevokeRequest.decode(bytes);
-  server.propose(RequestKind.leaseRevoke, bytes, server.callers.of(context), (error, result) => {
+  const applied: ProposalCallback = (error, result) => {
     if (result === undefined) reply(error);
     else reply(null, LeaseRevokeResponse.encode({ header: headers.message(result.revision) }));
-  });
+  };
+  server.propose(
+    RequestKind.leaseRevoke,
+    bytes,
+    server.callers.of(context),
+    applied,
+    context.timeoutMs,
+  );
 }
 
 function handleTimeToLive(

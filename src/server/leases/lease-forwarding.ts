@@ -33,6 +33,8 @@ export class LeaseExpiredError extends RpcError {
 export class LeaseForwarding {
   readonly #queries: Pick<ClusterQueries, 'exchange'>;
   readonly #slots = new Semaphore(MAX_CONCURRENT, MAX_QUEUED);
+  /** Each ends the wait for a request that is under way. */
+  readonly #underWay = new Set<(reason: Error) => void>();
 
   constructor(dependencies: { readonly queries: Pick<ClusterQueries, 'exchange'> }) {
     this.#queries = dependencies.queries;
@@ -65,6 +67,18 @@ export class LeaseForwarding {
     return { id, ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keys };
   }
 
+  /** A leader that has lost its power neither answers nor closes its connections. */
+  leaderChanged(): void {
+    for (const giveUp of this.#underWay) giveUp(unusable('there is another leader'));
+  }
+
+  #untilLeaderChanges<T>(answer: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#underWay.add(reject);
+      void answer.then(resolve, reject).finally(() => this.#underWay.delete(reject));
+    });
+  }
+
   /** The body of the response; undefined if the lease does not exist. */
   async #post(route: Route, path: string, body: Buffer): Promise<Buffer | undefined> {
     const isFree = await this.#slots.take();
@@ -73,7 +87,7 @@ export class LeaseForwarding {
       const target = route();
       if (target === undefined) throw unusable('there is another leader');
       const { url, timeoutMs } = target;
-      const answer = await this.#queries.exchange(url, {
+      const exchange = this.#queries.exchange(url, {
         method: 'POST',
         path,
         headers: HEADERS,
@@ -83,6 +97,7 @@ export class LeaseForwarding {
         timeoutMs,
         maxAnswerBytes: MAX_ANSWER_BYTES,
       });
+      const answer = await this.#untilLeaderChanges(exchange);
       if (answer.status === 404) return undefined;
       if (answer.status === 200) return answer.body;
       const text = answer.body.toString('utf8');

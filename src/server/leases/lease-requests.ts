@@ -16,7 +16,7 @@ import {
 const RETRY_MS = 50;
 /** How long to wait for the revocation of an expired lease before the leader is asked again. */
 const EXPIRED_WAIT_MS = 1000;
-/** Time limit of a single request to the leader, because another member may have become leader meanwhile. */
+/** Time limit of a single request to the leader, whose connection may be dead. */
 const MAX_ATTEMPT_MS = 2500;
 
 export interface LeaseRequestsOptions {

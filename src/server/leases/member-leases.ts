@@ -50,6 +50,7 @@ export class MemberLeases {
   /** Handles requests of other members. */
   readonly peerAnswers: PeerLeaseAnswers;
   readonly #appliedWait: AppliedWait;
+  readonly #forwarding: LeaseForwarding;
   readonly #expiry: LeaseExpiry;
   readonly #checkpoints: LeaseCheckpoints | undefined;
 
@@ -60,6 +61,7 @@ export class MemberLeases {
     const primary = new PrimaryLeases({ ...dependencies, appliedWait, revocations, leadership });
     const forwarding = new LeaseForwarding(dependencies);
     this.#appliedWait = appliedWait;
+    this.#forwarding = forwarding;
     this.requests = new LeaseRequests(
       { timeoutMs: options.requestTimeoutMs },
       { ...dependencies, primary, forwarding, leadership },
@@ -74,6 +76,10 @@ export class MemberLeases {
   start(): void {
     this.#expiry.start();
     this.#checkpoints?.start();
+  }
+
+  leaderChanged(): void {
+    this.#forwarding.leaderChanged();
   }
 
   /** Call it after an entry was applied. */

@@ -15,7 +15,8 @@ interface HeldProposal {
 /**
  * Proposals that other members have forwarded to this one while Raft does not accept them, for example during
  * a leadership transfer. Their senders are not told that a proposal was dropped, so clients would wait until
- * they time out. These proposals are retried and reach the next leader.
+ * they time out. These proposals are retried. A stamped one counts only while the term lasts, and its sender repeats it
+ * otherwise. Those of etcd and kvorum up to 0.4.0 reach the next leader from here.
  */
 export class HeldProposals {
   readonly #clock: Clock;

@@ -56,7 +56,10 @@ export interface ProposalOptions {
 export interface ProposalDependencies {
   readonly ids: RequestIds;
   readonly scope: Scope;
-  readonly driver: Pick<RaftDriver, 'propose' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'propose' | 'proposalTerm' | 'term' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'
+  >;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
@@ -79,6 +82,10 @@ export interface PendingRequest {
   readonly startMs: number;
   /** The encoded request in the form of the log. Empty once it is answered. */
   entry: Uint8Array;
+  /** The only term in which it can be in the log. 0 if it is not sent, is applied, or if that is not known. */
+  term: number;
+  /** How long its client waits, if it has said so. */
+  readonly clientTimeoutMs: number | undefined;
 }
 
 const NO_ENTRY = new Uint8Array(0);
@@ -87,7 +94,7 @@ const ANSWERED: ProposalCallback = () => {};
 /**
  * Sends requests through Raft. All requests that arrive in one turn of the event loop form one batch. Each
  * one is answered when its entry is applied. If that takes too long, it fails with a timeout, but may still
- * be applied later.
+ * be applied later. One that a lost leader has not logged is proposed again, see {@link termApplied}.
  */
 export class Proposals {
   readonly #options: ProposalOptions;
@@ -102,6 +109,7 @@ export class Proposals {
   #cancelCollecting: (() => void) | undefined;
   /** When the first request of this turn arrived. */
   #turnStartMs = 0;
+  #appliedTerm = 0;
   readonly #sweeps: BusyInterval;
 
   constructor(options: ProposalOptions, dependencies: ProposalDependencies) {
@@ -129,6 +137,7 @@ export class Proposals {
     body: Uint8Array,
     requester: Requester,
     callback: ProposalCallback,
+    clientTimeoutMs?: number,
   ): void {
     const refusal = this.#refusal(kind, body);
     if (refusal !== undefined) {
@@ -138,7 +147,7 @@ export class Proposals {
     const { ids } = this.#dependencies;
     const suffix = ids.next();
     const entry = encodeInternalRequest(kind, body, ids.prefix, suffix, requester);
-    this.#gather(kind, entry, suffix, callback);
+    this.#gather(kind, entry, suffix, callback, clientTimeoutMs);
   }
 
   /** Like {@link submit}, for a cluster that may have members before 3.5. */
@@ -159,10 +168,25 @@ export class Proposals {
     this.#gather(kind, entry, idSuffix, callback);
   }
 
-  #gather(kind: RequestKind, entry: Uint8Array, suffix: number, callback: ProposalCallback): void {
+  #gather(
+    kind: RequestKind,
+    entry: Uint8Array,
+    suffix: number,
+    callback: ProposalCallback,
+    clientTimeoutMs?: number,
+  ): void {
     const { scope } = this.#dependencies;
     if (!this.#isFlushScheduled) this.#turnStartMs = scope.nowMs();
-    const pending = { id: shortId(suffix), kind, callback, startMs: this.#turnStartMs, entry };
+    const startMs = this.#turnStartMs;
+    const pending = {
+      id: shortId(suffix),
+      kind,
+      callback,
+      startMs,
+      entry,
+      term: 0,
+      clientTimeoutMs,
+    };
     this.#waiting.set(pending.id, pending);
     this.#waitingBytes += entry.length;
     this.#gathered.push(pending);
@@ -209,13 +233,18 @@ export class Proposals {
   #propose(): void {
     this.#cancelCollecting?.();
     this.#cancelCollecting = undefined;
-    while (this.#gathered.length > 0 && !this.#dependencies.scope.isClosed) {
+    const { scope, driver } = this.#dependencies;
+    while (this.#gathered.length > 0 && !scope.isClosed && !this.#mayHaveLost) {
       const gathered = this.#gathered;
       const batch = nextBatch(gathered);
       // Remove the batch first, because Raft may call this method again.
       this.#gathered = gathered.slice(batch.length);
       try {
-        this.#proposeOrOffer(batch, (_, at) => this.#writeOf(gathered[at] as PendingRequest));
+        const term = driver.proposalTerm;
+        const requestAt = (at: number): PendingRequest => gathered[at] as PendingRequest;
+        if (this.#proposeOrOffer(batch, (_, at) => this.#writeOf(requestAt(at)))) {
+          for (let at = 0; at < batch.length; at++) requestAt(at).term = term;
+        }
       } catch (error) {
         if (error instanceof RaftInvariantError) throw error;
         const dropped = gathered.slice(0, batch.length);
@@ -229,19 +258,58 @@ export class Proposals {
     }
   }
 
+  /** Returns whether Raft has taken them at once. */
   #proposeOrOffer(
     entries: readonly Uint8Array[],
     writeOf: (entry: Uint8Array, at: number) => Write,
-  ): void {
+  ): boolean {
     const { driver, writes } = this.#dependencies;
     if (writes === undefined) driver.propose(entries);
-    else if (!writes.ifRoom(entries, () => driver.propose(entries)))
+    else if (!writes.ifRoom(entries, () => driver.propose(entries))) {
       writes.offer(entries.map(writeOf));
+      return false;
+    }
+    return true;
   }
 
   #writeOf(pending: PendingRequest): Write {
-    const untilMs = pending.startMs + this.#options.timeoutMs;
-    return { entry: pending.entry, untilMs, refuse: (error) => this.#fail(pending, error) };
+    return {
+      entry: pending.entry,
+      untilMs: pending.startMs + this.#options.timeoutMs,
+      sent(term) {
+        pending.term = term;
+      },
+      refuse: (error) => this.#fail(pending, error),
+    };
+  }
+
+  /**
+   * Call it with the term of the last applied entry, and then {@link flush}. Terms never fall along the log. So a
+   * request of an earlier term that has not been applied never will be, and can be proposed again.
+   */
+  termApplied(term: number): void {
+    if (term <= this.#appliedTerm) return;
+    this.#appliedTerm = term;
+    const { timeoutMs } = this.#options;
+    const nowMs = this.#dependencies.scope.nowMs();
+    const lost = [...this.#waiting.values()].filter((pending) => wasSentBefore(term, pending));
+    for (const pending of lost) pending.term = 0;
+    const isAwaited = ({ startMs, clientTimeoutMs }: PendingRequest): boolean =>
+      nowMs - startMs < Math.min(timeoutMs, clientTimeoutMs ?? timeoutMs);
+    this.#gathered = [...lost.filter(isAwaited), ...this.#gathered];
+  }
+
+  /** A snapshot does not show which requests it contains. */
+  snapshotInstalled(): void {
+    for (const pending of this.#waiting.values()) pending.term = 0;
+  }
+
+  /** Newer requests must not pass those that may have to be proposed again. */
+  get #mayHaveLost(): boolean {
+    const { term } = this.#dependencies.driver;
+    if (this.#appliedTerm >= term) return false;
+    for (const pending of this.#waiting.values()) if (wasSentBefore(term, pending)) return true;
+    return false;
   }
 
   /**
@@ -285,7 +353,7 @@ export class Proposals {
   }
 
   /**
-   * The pending request of a log entry; undefined if no client on this member waits for it. Ids contain only
+   * The pending request of the entry that is being applied; undefined if no client on this member waits for it. Ids contain only
    * 16 bits of the member's id, so another member's request may have the same id. Therefore the request's
    * bytes are compared too. On the leader they are the same bytes in memory.
    */
@@ -293,7 +361,10 @@ export class Proposals {
     const pending = this.#waiting.get(shortId(suffix));
     if (pending === undefined) return undefined;
     const isSame = pending.entry === entry || Buffer.compare(pending.entry, entry) === 0;
-    return isSame ? pending : undefined;
+    if (!isSame) return undefined;
+    // Its answer may take several turns, in which entries of a later term are applied.
+    pending.term = 0;
+    return pending;
   }
 
   /** Sends the result of a request, applied at `nowMs`, to its client, if that is still waiting. */
@@ -346,6 +417,9 @@ export class Proposals {
     return this.#waiting.size > 0 || this.#gathered.length > 0;
   }
 }
+
+const wasSentBefore = (term: number, pending: PendingRequest): boolean =>
+  pending.term > 0 && pending.term < term;
 
 const shortId = (suffix: number): number => suffix & 0x3fff_ffff;
 

@@ -213,6 +213,11 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
+  /** See {@link RawNode.proposalTerm}. */
+  get proposalTerm(): number {
+    return this.#node.proposalTerm;
+  }
+
   /** Adds an entry without effect, if this member leads and takes proposals. */
   proposeNothing(): void {
     try {
@@ -268,16 +273,18 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     const step = (): void => this.#node.step(message);
     const areRequests = message.entries.every(({ type }) => type === EntryType.normal);
     const entries = message.entries.map(({ data }) => data);
-    if (writes === undefined || !this.isLeader || !areRequests) step();
+    const { term } = message;
+    const mayTake = this.isLeader && (term === 0 || term === this.term);
+    if (writes === undefined || !mayTake || !areRequests) step();
     else if (!writes.ifRoom(entries, step)) {
       const untilMs = this.#clock.nowMs() + MAX_HELD_MS;
-      writes.offer(entries.map((entry) => ({ entry, untilMs })));
+      writes.offer(entries.map((entry) => ({ entry, untilMs, onlyInTerm: term })));
     }
   }
 
   /**
-   * Retries proposals of other members that were dropped. Now this member may accept them or forward them to
-   * the next leader.
+   * Retries proposals of other members that were dropped. Now this member may accept them, or forward those
+   * without a stamp to the next leader.
    */
   #retryHeldProposals(): void {
     if (this.#isStopped || this.#held.isEmpty) return;

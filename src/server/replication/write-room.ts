@@ -3,6 +3,10 @@ export interface Write {
   readonly entry: Uint8Array;
   /** It waits no longer than this, on the monotonic clock. */
   readonly untilMs: number;
+  /** The stamp of another member's proposal, which that member repeats in a later term; 0 if it has none. */
+  readonly onlyInTerm?: number;
+  /** Called when Raft has taken it, with `RawNode.proposalTerm`. */
+  readonly sent?: (term: number) => void;
   /** Answers its client, if that is one of this member. */
   readonly refuse?: (error: Error) => void;
 }

@@ -15,7 +15,7 @@ const TOO_LARGE =
 export interface WaitingWritesDependencies {
   readonly clock: Clock;
   readonly room: DiskRoom;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'propose'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'propose' | 'proposalTerm' | 'term'>;
   readonly alarms: Pick<Alarms, 'isRaised'>;
 }
 
@@ -63,8 +63,11 @@ export class WaitingWrites implements WriteRoom {
 
   /** Call it after each check; returns how many still wait. One that has waited too long is dropped, and times out. */
   retry(verdict: Verdict, isExhausted: boolean): number {
-    const nowMs = this.#dependencies.clock.nowMs();
-    const writes = this.#waiting.filter(({ untilMs }) => untilMs > nowMs);
+    const { clock, driver } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    const writes = this.#waiting.filter(
+      ({ untilMs, onlyInTerm }) => untilMs > nowMs && (!onlyInTerm || onlyInTerm === driver.term),
+    );
     this.#verdict = verdict;
     this.#isExhausted = isExhausted;
     this.#waiting = [];
@@ -93,7 +96,9 @@ export class WaitingWrites implements WriteRoom {
     }
     if (batch.length === 0) return;
     try {
+      const term = driver.proposalTerm;
       driver.propose(batch.map(({ entry }) => entry));
+      for (const { sent } of batch) sent?.(term);
     } catch (error) {
       room.promise(-promisedBytes);
       if (!(error instanceof ProposalDroppedError)) throw error;

@@ -67,6 +67,7 @@ export class Follower {
         applied: nothing,
         confChangeDecided: nothing,
         installed: nothing,
+        leaderChanged: () => {},
         becameLeader: nothing,
         spaceExceeded: async () => {},
         hasWitness: () => false,

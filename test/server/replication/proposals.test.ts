@@ -25,6 +25,7 @@ function createProposals(
 ) {
   const clock = new ManualClock();
   const batches: Uint8Array[][] = [];
+  const raft = { term: 1, isStamped: true };
   const proposals = new Proposals(
     {
       ...{ maxRequestBytes: 1000, timeoutMs: 7000, maxWaiting: 3, maxWaitingBytes: 500 },
@@ -41,6 +42,12 @@ function createProposals(
         },
         committedIndex: options.unapplied ?? 0,
         isLeader: true,
+        get term() {
+          return raft.term;
+        },
+        get proposalTerm() {
+          return raft.isStamped ? raft.term : 0;
+        },
         get isAppendInFlight() {
           return options.isAppendInFlight?.() ?? false;
         },
@@ -50,11 +57,17 @@ function createProposals(
     },
   );
   const results: string[] = [];
-  const submit = (name: string, valueSize = 1): void => {
+  const submit = (name: string, valueSize = 1, timeoutMs?: number): void => {
     const body = PutRequest.encode({ key: Buffer.from(name), value: Buffer.alloc(valueSize) });
-    proposals.submit(RequestKind.put, body, NOBODY, (error, result) => {
-      results.push(`${name}: ${error === null ? `revision ${result?.revision}` : error.message}`);
-    });
+    proposals.submit(
+      RequestKind.put,
+      body,
+      NOBODY,
+      (error, result) => {
+        results.push(`${name}: ${error === null ? `revision ${result?.revision}` : error.message}`);
+      },
+      timeoutMs,
+    );
   };
   const pendingOf = (batch: number): (PendingRequest | undefined)[] =>
     (batches[batch] ?? []).map((entry) =>
@@ -64,7 +77,7 @@ function createProposals(
     assert.ok(pending !== undefined);
     proposals.applied(pending, null, { kind: 'plain', revision });
   };
-  return { clock, proposals, batches, results, submit, pendingOf, applied };
+  return { clock, raft, proposals, batches, results, submit, pendingOf, applied };
 }
 
 describe('Proposals', () => {
@@ -271,5 +284,78 @@ describe('Proposals, while an append is in flight,', () => {
     const { clock, batches } = createLoaded(FEW + 1);
     clock.advance(MAX_COLLECTING_MS);
     assert.equal(batches.length, FEW + 1);
+  });
+});
+
+describe('when the leader is lost, Proposals', () => {
+  /** The request `a` was sent in term 1, and term 2 has begun. */
+  function afterElection({ isStamped = true, timeoutMs = Infinity } = {}) {
+    const parts = createProposals();
+    const { clock, raft, proposals, batches, submit } = parts;
+    raft.isStamped = isStamped;
+    submit('a', 1, timeoutMs);
+    clock.runImmediates();
+    raft.term = 2;
+    const keyOf = (entry: Uint8Array) =>
+      `${PutRequest.decode(decodeInternalRequest(entry).body).key}`;
+    /** What has been proposed once an entry of this term is applied. */
+    const proposedAt = (term: number): string => {
+      proposals.termApplied(term);
+      proposals.flush();
+      return batches.flat().map(keyOf).join('');
+    };
+    return { ...parts, proposedAt };
+  }
+
+  it('repeat a request once for each later term that is applied without it', () => {
+    const { raft, proposedAt } = afterElection();
+    assert.deepEqual([1, 2, 2].map(proposedAt), ['a', 'aa', 'aa']);
+    raft.term = 4;
+    assert.equal(proposedAt(3), 'aaa');
+    assert.equal(proposedAt(4), 'aaa');
+  });
+
+  it('keep newer requests behind it', () => {
+    const { submit, proposedAt } = afterElection();
+    submit('b');
+    assert.deepEqual([1, 2].map(proposedAt), ['a', 'aab']);
+  });
+
+  it('do not repeat one that is applied, and whose answer takes time', () => {
+    const { pendingOf, proposedAt } = afterElection();
+    pendingOf(0);
+    assert.equal(proposedAt(2), 'a');
+  });
+
+  it('neither repeat one without a stamp, nor wait for it', () => {
+    const { submit, proposedAt } = afterElection({ isStamped: false });
+    submit('b');
+    assert.deepEqual([1, 2].map(proposedAt), ['ab', 'ab']);
+  });
+
+  it('do not repeat one that a snapshot may contain', () => {
+    const { proposals, proposedAt } = afterElection();
+    proposals.snapshotInstalled();
+    assert.equal(proposedAt(2), 'a');
+  });
+
+  for (const [whose, timeoutMs, waitMs] of [
+    ["its client's", 1000, 1000],
+    ["the member's", Infinity, 7000],
+  ] as const) {
+    it(`do not repeat one after ${whose} deadline`, () => {
+      const { clock, proposedAt } = afterElection({ timeoutMs });
+      clock.advance(waitMs);
+      assert.equal(proposedAt(2), 'a');
+    });
+  }
+
+  it('do not repeat what only a leader may propose', () => {
+    const { raft, proposals, batches } = createProposals();
+    proposals.proposeAsLeader(RequestKind.leaseRevoke, [LeaseRevokeRequest.encode({})], NOBODY);
+    raft.term = 2;
+    proposals.termApplied(2);
+    proposals.flush();
+    assert.equal(batches.length, 1);
   });
 });

@@ -1,0 +1,188 @@
+/** What clients of the other members see when the leader is lost, in virtual time. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { MessageType } from '../../src/raft/index.js';
+import type { ServerOptions } from '../../src/server/index.js';
+import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
+import { SimClient } from '../sim/client.js';
+import type { SimMachine } from '../sim/member.js';
+import { SimCluster } from '../start/sim-cluster.js';
+
+const PATIENT = { timeoutMs: 20_000 };
+const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
+
+async function start(server: Partial<ServerOptions> = {}, seed = 1) {
+  const usual = { electionTicks: 10, preVote: true, snapshotCount: 100_000 };
+  const cluster = await SimCluster.serving({ seed, server: { ...usual, ...server } });
+  await cluster.run(1000);
+  const { machines, scheduler, network } = cluster;
+  const [leader, follower, third] = machines.toSorted(
+    (a, b) => Number(b.server?.isLeader) - Number(a.server?.isLeader),
+  ) as [SimMachine, SimMachine, SimMachine];
+  const at = (machine: SimMachine) => new SimClient(machine, scheduler);
+  const writes: Promise<number>[] = [];
+  /** Each write has a key of its own. Resolves to the time that it took, or Infinity if it failed. */
+  const write = (machine: SimMachine, options = PATIENT): Promise<number> => {
+    const startMs = scheduler.nowMs;
+    const key = Buffer.from(`write ${writes.length}`);
+    const tookMs = at(machine)
+      .call(KV.methods.put, { key }, options)
+      .then(
+        () => scheduler.nowMs - startMs,
+        () => Infinity,
+      );
+    writes.push(tookMs);
+    return tookMs;
+  };
+  return {
+    ...{ cluster, leader, follower, third, at, write },
+    async writeFor(durationMs: number, ...targets: SimMachine[]): Promise<void> {
+      for (let passedMs = 0; passedMs < durationMs; passedMs += 20) {
+        for (const machine of targets) void write(machine);
+        await cluster.run(20);
+      }
+    },
+    cutOff({ name }: SimMachine): void {
+      for (const other of machines) {
+        network.cut(name, other.name);
+        network.cut(other.name, name);
+      }
+    },
+    /** The longest wait, and how often each write was applied. */
+    async outcome() {
+      const longestMs = Math.max(...(await cluster.settle(Promise.all(writes))));
+      network.healAll();
+      await cluster.run(3000);
+      const range = { key: Buffer.from('write'), rangeEnd: Buffer.from('x') };
+      const { kvs } = await cluster.settle(at(third).call(KV.methods.range, range));
+      const versions = new Set(kvs.map(({ version }) => version));
+      if (kvs.length < writes.length) versions.add(0);
+      return { longestMs, applied: [...versions].sort() };
+    },
+  };
+}
+
+for (const seed of [1, 2, 3]) {
+  for (const [how, withinMs] of [
+    ['is killed', 1000],
+    ['loses power', 2500],
+  ] as const) {
+    test(`each write is answered, and applied once, if the leader ${how} (${seed})`, async () => {
+      const { leader, follower, third, writeFor, cutOff, outcome } = await start({}, seed);
+      await writeFor(200, follower, third);
+      if (how === 'loses power') cutOff(leader);
+      leader.losePower();
+      await writeFor(3000, follower, third);
+      const { longestMs, applied } = await outcome();
+      assert.deepEqual(applied, [1]);
+      assert.ok(longestMs < withinMs, `${longestMs} ms`);
+    });
+  }
+}
+
+test('a leader that was cut off repeats its own writes, and takes no late ones', async () => {
+  const { cluster, leader, follower, writeFor, outcome } = await start();
+  const { memberId } = serverOf(leader);
+  cluster.network.loses = ({ from }) => from === memberId;
+  await writeFor(3000, leader, follower);
+  cluster.network.healAll();
+  const { longestMs, applied } = await outcome();
+  assert.deepEqual([applied, longestMs < Infinity], [[1], true]);
+});
+
+test('a leader that stood still forwards none of the writes that have waited for it', async () => {
+  const { leader, follower, third, writeFor, outcome } = await start();
+  leader.pause();
+  await writeFor(3000, follower, third);
+  leader.resume();
+  assert.deepEqual((await outcome()).applied, [1]);
+});
+
+test('writes during transfers of the leadership are applied once', async () => {
+  const { cluster, leader, follower, third, writeFor, outcome } = await start();
+  cluster.network.latencyMs = 30;
+  for (const [from, to] of [
+    [leader, follower],
+    [follower, third],
+    [third, leader],
+  ] as const) {
+    void serverOf(from).leadership.moveTo(serverOf(to).memberId);
+    await writeFor(600, leader, follower, third);
+  }
+  const { longestMs, applied } = await outcome();
+  assert.deepEqual([applied, longestMs < 1000], [[1], true]);
+});
+
+test('writes that wait for room at the leader are applied once under the next', async () => {
+  const { cluster, leader, follower, writeFor, outcome } = await start();
+  const { term } = serverOf(leader);
+  // The leader cannot hand over while the writes arrive.
+  cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
+  leader.disk.freeBytes = LEAVES_FREE_BYTES.deletion + 2 ** 20;
+  await cluster.run(2100);
+  void writeFor(1, leader, follower);
+  await cluster.run(50);
+  assert.equal(serverOf(follower).raft.proposals.waitingCount, 1);
+  cluster.network.healAll();
+  serverOf(leader).raft.driver.transferLeader(serverOf(follower).memberId);
+  const { longestMs, applied } = await outcome();
+  assert.deepEqual([applied, longestMs < Infinity], [[1], true]);
+  assert.ok(serverOf(follower).term > term);
+});
+
+test('a write times out if its leader has not said that it honours stamps', async () => {
+  const { leader, follower, write, cutOff, outcome } = await start({ stampsProposals: false });
+  cutOff(leader);
+  void write(follower);
+  assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
+});
+
+test('a write whose client has given up is not repeated', async () => {
+  const { leader, follower, write, cutOff, outcome } = await start();
+  cutOff(leader);
+  void write(follower, { timeoutMs: 500 });
+  assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
+});
+
+test('a write that arrives within a snapshot is not repeated', async () => {
+  const parts = await start({ snapshotCount: 10, snapshotCatchupEntries: 1 });
+  const { cluster, leader, follower, third, write, writeFor, cutOff, outcome } = parts;
+  const { memberId, raft } = serverOf(follower);
+  cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
+  const { lastIndex } = raft.driver;
+  const hidden = write(follower);
+  await cluster.run(20);
+  cutOff(follower);
+  await writeFor(600, third);
+  await cluster.settle(serverOf(leader).leadership.moveTo(serverOf(third).memberId));
+  assert.equal(raft.driver.lastIndex, lastIndex);
+  cluster.network.healAll();
+  await writeFor(2000, third);
+  assert.deepEqual((await outcome()).applied, [1]);
+  assert.equal(await hidden, Infinity);
+});
+
+test('renewals and reads do not wait for the connection to a leader without power', async () => {
+  const { cluster, leader, follower, third, at, cutOff } = await start();
+  const { scheduler } = cluster;
+  await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
+  cutOff(leader);
+  leader.losePower();
+  const { term } = serverOf(follower);
+  await cluster.run(900);
+  // More than are sent at a time.
+  const calls = [follower, third].flatMap((machine) => [
+    ...Array.from({ length: 40 }, () => serverOf(machine).leases.requests.renew(7n)),
+    at(machine)
+      .call(Lease.methods.leaseTimeToLive, { id: 7n })
+      .then(({ grantedTtl }) => grantedTtl),
+    at(machine)
+      .call(KV.methods.range, { key: Buffer.from('kept') })
+      .then(({ count }) => 60 * count),
+  ]);
+  await cluster.until(() => serverOf(follower).term > term && serverOf(follower).leaderId !== 0n);
+  const electedMs = scheduler.nowMs;
+  assert.deepEqual(new Set(await cluster.settle(Promise.all(calls))), new Set([60]));
+  assert.ok(scheduler.nowMs - electedMs < 300, `${scheduler.nowMs - electedMs} ms`);
+});
