@@ -197,7 +197,7 @@ groups:
           summary: The disk of the log hangs.
           description: >-
             A write to the WAL of {{ $labels.instance }} has not come back for {{ $value }} s. Until it does,
-            the member takes nothing in.
+            the member does not count for the quorum.
 
       - alert: etcdHighCommitDurations
         expr: |

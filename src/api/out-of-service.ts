@@ -1,6 +1,6 @@
 import { EtcdError } from '../base/errors.js';
 import { Inspect } from '../proto/generated/kvorumpb.js';
-import { OUT_OF_SERVICE, type ServiceState } from '../server/index.js';
+import type { ServiceState } from '../server/index.js';
 import type { RpcMethod, StreamCall } from '../transport/index.js';
 import { IGNORING_RECEIVER } from './learner-gate.js';
 import { watched } from './rpc.js';
@@ -11,7 +11,7 @@ import { watched } from './rpc.js';
  */
 export function whileInService(methods: readonly RpcMethod[], service: ServiceState): RpcMethod[] {
   const calls = new Set<StreamCall>();
-  const refusal = (): EtcdError => new EtcdError('Stopped', OUT_OF_SERVICE);
+  const refusal = (): EtcdError => new EtcdError('Stopped', service.reason);
   service.onChange((phase) => {
     if (phase !== 'out') return;
     const open = [...calls];

@@ -77,8 +77,8 @@ export const CATALOG = {
     'Check the disk.',
   ),
   out_of_service: critical(
-    'This member is out of service, because its disk is full',
-    'Free space or enlarge the volume. The member then catches up, and returns by itself: docs/operations.md, "Disk space".',
+    'This member is out of service',
+    'Free space or enlarge the volume if its disk is full, and otherwise check the disk. The member then catches up, and returns by itself: docs/operations.md, "Disk space".',
   ),
   disk_full: critical(
     'The disk is almost full',

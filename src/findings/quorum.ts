@@ -173,7 +173,7 @@ function placeOf(member: Member, hasHadLeader: boolean): string {
 function outlookOf(server: GuardedServer, spare: number, lost: number): string {
   if (server.isOutOfService) return 'this one is out of service';
   if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
-  if (server.metrics.logHungMs > 0) return 'the disk hangs, so writes wait here';
+  if (server.isStalled) return 'the disk hangs, so writes wait here';
   if (server.alarms.areRaised || server.refusesPuts) return 'an alarm stops writes';
   if (lost === 0 && server.witness?.status.state === 'ready') {
     return 'with the witness, writes survive one loss';

@@ -50,12 +50,13 @@ export function backupText(backup: BackupState | undefined): string {
 export function ofQuotas(server: KvorumServer): Found {
   const { quota, tenantQuotas } = server;
   const { memoryShare } = quota;
+  const { cause } = server.raft.service;
   return {
     // Its alarms are as old as its store.
     store_full:
       !server.isOutOfService &&
       (alarmed(server, AlarmType.noSpace) || server.raft.space.explanation),
-    out_of_service: server.isOutOfService && '',
+    out_of_service: cause && `its disk is ${cause === 'full' ? 'full' : 'too slow'}`,
     quota_low: lowQuota(quota.usedBytes, quota.limitBytes),
     memory_quota_low: memoryShare > LOW_QUOTA_SHARE && `${Math.round(100 * memoryShare)}%`,
     tenant_quota_low: anyOf(

@@ -2,19 +2,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Backup } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import {
-  AlarmType,
-  type KvorumServer,
-  OUT_OF_SERVICE,
-  type WitnessStatus,
-} from '../server/index.js';
+import { AlarmType, type KvorumServer, type WitnessStatus } from '../server/index.js';
 import { refuseOtherMethods, sendText } from './answers.js';
 import { hasHostName, type ReachedSource, reachedCheck } from './reached-check.js';
 
 /** The parts of a member that are checked. */
 export type HealthSource = Pick<
   KvorumServer,
-  'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store' | 'isOutOfService'
+  'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store' | 'outOfServiceReason'
 >;
 
 type BackupHealth = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'hasFullBackup' | 'conflict'>;
@@ -45,7 +40,7 @@ export interface CheckResults {
 /** The cheapest possible read: of a key that cannot exist. It is either serializable or linearizable. */
 export async function readAnything(server: HealthSource, isSerializable: boolean): Promise<void> {
   if (!isSerializable) {
-    if (server.isOutOfService) throw new Error(OUT_OF_SERVICE);
+    if (server.outOfServiceReason) throw new Error(server.outOfServiceReason);
     await new Promise<void>((resolve, reject) => {
       server.linearizableRead((error) => {
         if (error === null) resolve();
@@ -66,7 +61,7 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 export function readinessChecks(
   server: HealthSource &
     ReachedSource &
-    Pick<KvorumServer, 'isVoter' | 'witness' | 'options' | 'forceDanger'>,
+    Pick<KvorumServer, 'isVoter' | 'witness' | 'options' | 'forceDanger' | 'isStalled'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
@@ -76,14 +71,13 @@ export function readinessChecks(
       if (server.alarms.isRaised(AlarmType.corrupt)) throw new Error('alarm activated: CORRUPT');
     },
     serializable_read: async () => {
-      if (server.isOutOfService) throw new Error(OUT_OF_SERVICE);
+      if (server.outOfServiceReason) throw new Error(server.outOfServiceReason);
       await readAnything(server, true);
     },
     linearizable_read: async () => {
-      // While a disk hangs, this member cannot apply the writes of others, so linearizable reads would not
-      // finish.
+      // A hung disk counts only if clients notice it.
       const { logHungMs, storeHungMs } = server.metrics;
-      if (logHungMs + storeHungMs > 0) {
+      if (server.isStalled) {
         const seconds = ((logHungMs || storeHungMs) / 1000).toFixed(1);
         const target = logHungMs > 0 ? 'WAL' : 'store';
         throw new Error(

@@ -73,7 +73,7 @@ export function answerWhileStarting(
 export function answerWithoutRoom(request: IncomingMessage, response: ServerResponse): void {
   const [path = '/', ...rest] = (request.url ?? '/').split('?');
   const isSerializable = new URLSearchParams(rest.join('?')).get('serializable') === 'true';
-  const findings = listOf({ out_of_service: '', disk_full: '' });
+  const findings = listOf({ out_of_service: 'its disk is full', disk_full: '' });
   request.resume();
   if (refuseOtherMethods(request, response)) return;
   if (/^\/livez(?:\/|$)/.test(path)) sendText(response, 200, 'ok\n');

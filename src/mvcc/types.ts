@@ -21,6 +21,8 @@ export interface RecordScanRange {
    * all of them.
    */
   readonly isChecked?: boolean;
+  /** Do not wait for the disk, which may hang. Records that a compaction has just removed may be included. */
+  readonly isUrgent?: boolean;
 }
 
 /**
@@ -46,6 +48,9 @@ export interface RecordStore {
    */
   readonly isBusy: boolean;
   whenNotFull(): Promise<void>;
+  /** How much of the buffer is used, and the wait until what is in it now is written. */
+  readonly unflushedShare?: number;
+  whenWritten?(): Promise<void>;
   getSync(bucket: Bucket, key: Buffer): Buffer | undefined;
   /** The same for many keys, outside the main thread. The values are copies, which the caller may free. */
   getMany(bucket: typeof Bucket.key, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>;

@@ -13,6 +13,8 @@ export interface RoomReport {
   readonly snapshotBytes: number;
   /** kvorum 0.4 does not say, and never is. */
   readonly isOutOfService: boolean;
+  /** It is out of service because its disk is slow, not for lack of room. */
+  readonly isSlow: boolean;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;
   /** It falls behind because puts come faster than it frees its dead records. */
@@ -29,9 +31,10 @@ export function decodeRoomReport(text: string): RoomReport {
   const appliedIndex = fields.get('appliedIndex');
   const snapshotBytes = fields.get('snapshotBytes');
   const isOutOfService = fields.get('isOutOfService') === true;
+  const isSlow = fields.get('isSlow') === true;
   const refusesPuts = fields.get('refusesPuts') === true;
   const asksToWait = fields.get('asksToWait') === true;
   if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
-    return { state, appliedIndex, snapshotBytes, isOutOfService, refusesPuts, asksToWait };
+    return { state, appliedIndex, snapshotBytes, isOutOfService, isSlow, refusesPuts, asksToWait };
   throw new PeerRequestError('not a report about disks');
 }

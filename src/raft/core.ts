@@ -61,6 +61,8 @@ export class RaftCore {
   leaderCommit = 0;
   /** Follower only: the leader of this term has said that it carries no stamped proposal into another. */
   leaderHonoursStamps = false;
+  /** Follower only: its log, stable or not, is known to match that of this term's leader up to here. */
+  matchedIndex = 0;
   /** Follower only: the index last acknowledged in this term and since the last heartbeat; 0 if none. */
   acknowledgedIndex = 0;
   /** Follower only: the leader of this term has announced that its disk has the log up to here. */
@@ -133,7 +135,10 @@ export class RaftCore {
         this.messagesAfterAppend.push(createMessage(fields, from));
         break;
       case MessageType.appendResponse:
-        this.messagesAfterAppend.push(createMessage(fields, from, this.term));
+        // A rejection promises nothing, and a leader needs it to serve a follower whose disk hangs.
+        if (fields.reject && this.options.appliesAhead)
+          this.#queue(createMessage(fields, from, this.term));
+        else this.messagesAfterAppend.push(createMessage(fields, from, this.term));
         break;
       case MessageType.readIndex:
         // Forwarded to the leader as if created there, so the rules for terms do not apply.

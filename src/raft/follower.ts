@@ -5,6 +5,7 @@ import { ProposalDroppedError, RaftInvariantError } from './errors.js';
 import { logAsEtcd } from './etcd-lines.js';
 import { restoreConfState } from './membership.js';
 import { ReadOnlyOption } from './options.js';
+import { receiptOf } from './receipts.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { becomeFollower } from './transitions.js';
 import {
@@ -14,6 +15,7 @@ import {
   type Message,
   MessageType,
   NO_NODE,
+  type NodeId,
   RaftState,
   type Snapshot,
 } from './types.js';
@@ -181,7 +183,7 @@ function handleAppend(core: RaftCore, message: Message): void {
     }
   }
   if (index < log.committed) {
-    core.send({ type: MessageType.appendResponse, to: from, index: log.committed });
+    acknowledge(core, from, log.committed);
     return;
   }
   const matched = log.maybeAppend({ term: logTerm, index }, entries, commit);
@@ -190,7 +192,7 @@ function handleAppend(core: RaftCore, message: Message): void {
     const isRepeated = isCommitOnly && matched > 0 && matched === core.acknowledgedIndex;
     if (isRepeated && core.options.fewerMessages) return;
     core.acknowledgedIndex = matched;
-    core.send({ type: MessageType.appendResponse, to: from, index: matched });
+    acknowledge(core, from, matched);
     return;
   }
   // No entry after the hint can match: the log has ended, or its entries have later terms than the leader's
@@ -206,12 +208,27 @@ function handleAppend(core: RaftCore, message: Message): void {
   });
 }
 
+function acknowledge(core: RaftCore, to: NodeId, index: number): void {
+  const { unstable } = core.log;
+  // Each heartbeat would add another copy for as long as the disk hangs.
+  const isWaiting = index === core.matchedIndex && index >= unstable.offset && !unstable.snapshot;
+  if (isWaiting && core.options.appliesAhead) return;
+  core.matchedIndex = Math.max(core.matchedIndex, index);
+  core.send({ type: MessageType.appendResponse, to, index });
+}
+
 function handleHeartbeat(core: RaftCore, { from, commit, context, logTerm }: Message): void {
   core.log.commitTo(commit);
   core.leaderHonoursStamps = logTerm === core.term;
   // A leader that misses an acknowledgement asks again after this response, with an empty append.
   core.acknowledgedIndex = 0;
-  core.send({ type: MessageType.heartbeatResponse, to: from, context, index: durableStamp(core) });
+  core.send({
+    type: MessageType.heartbeatResponse,
+    to: from,
+    context,
+    index: durableStamp(core),
+    commit: receiptOf(core),
+  });
 }
 
 function handleSnapshot(core: RaftCore, message: Message): void {

@@ -9,6 +9,7 @@ import {
   releaseConfirmedReads,
   releaseReadsAfterCommit,
 } from './reads.js';
+import { handleReceipt } from './receipts.js';
 import {
   broadcastAppend,
   broadcastCommit,
@@ -201,11 +202,14 @@ function handleAppendRejection(core: RaftCore, progress: Progress, response: Mes
 function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: Message): void {
   heardFrom(core, progress);
   noteFollower(core, response);
+  handleReceipt(core, progress, response);
   progress.appendPaused = false;
   // A probed follower gets an append even if it lacks no entries: its response ends the probe.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {
     sendAppend(core, progress);
   }
+  // A follower whose disk hangs sends no acknowledgement that would do this.
+  if (progress.received > progress.match) while (maybeSendAppend(core, progress, false)) {}
   core.readOnly.acknowledge(progress.id, response.context, response.index);
   releaseConfirmedReads(core);
   lowerProvisionalReads(core);

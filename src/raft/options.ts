@@ -74,6 +74,12 @@ export interface RaftOptions {
    * carry such a proposal into a later term either. Default: false.
    */
   readonly stampsProposals?: boolean | undefined;
+  /**
+   * With asynchronous writes, committed entries are passed on to be applied before they are stable here, and a leader
+   * keeps sending to a follower that does so (`receipts.ts`). The owner must write nothing of their effects before
+   * the entries themselves. Default: false.
+   */
+  readonly appliesAhead?: boolean | undefined;
 }
 
 /** The dependencies of a core. */
@@ -115,6 +121,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     fewerMessages: options.fewerMessages ?? false,
     followerCommits: options.followerCommits ?? false,
     stampsProposals: options.stampsProposals ?? false,
+    appliesAhead: options.appliesAhead ?? false,
   };
   validate(resolved);
   return resolved;

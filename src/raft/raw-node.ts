@@ -420,6 +420,11 @@ export class RawNode {
     return this.#core.log.committed;
   }
 
+  /** The same, but also beyond this member's log. */
+  get knownCommitIndex(): number {
+    return Math.max(this.#core.log.committed, this.#core.leaderCommit);
+  }
+
   /**
    * On the leader, the highest index that any member may have committed; elsewhere the commit index. So it can
    * decrease when the leadership ends.
@@ -448,9 +453,10 @@ export class RawNode {
     this.#core.randomizedElectionTicks = ticks;
   }
 
-  /** Committed entries may be applied before they are stable only if one Ready does both. */
+  /** In synchronous mode, one Ready makes the entries stable and then applies them. */
   get #allowUnstable(): boolean {
-    return !this.#core.options.asyncStorageWrites;
+    const { asyncStorageWrites, appliesAhead } = this.#core.options;
+    return appliesAhead || !asyncStorageWrites;
   }
 
   #softStateChanged(): boolean {

@@ -24,7 +24,7 @@ export interface Ready {
   readonly entries: readonly Entry[];
   /** A snapshot from the leader to persist and apply. */
   readonly snapshot: Snapshot | undefined;
-  /** Entries to apply. They are already persisted, or are persisted by this Ready (synchronous mode only). */
+  /** Entries to apply. Without `appliesAhead` they are persisted, or in synchronous mode are persisted by this Ready. */
   readonly committedEntries: readonly Entry[];
   /**
    * Messages to send. With asynchronous storage writes, send them at once; they include the messages to the

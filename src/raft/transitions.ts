@@ -28,6 +28,7 @@ function reset(core: RaftCore, term: number): void {
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
   core.leaderHonoursStamps = false;
+  core.matchedIndex = 0;
   core.acknowledgedIndex = 0;
   core.announcedIndex = 0;
   core.syncedIndex = 0;

@@ -20,11 +20,13 @@ export const RESTORED = 'restored';
 
 /** The lineage file has twenty bytes, so this is ample. */
 const MAX_LINEAGE_BYTES = 1024;
+/** The backup must be able to stop while the disk hangs. */
+const WAL_WAIT_MS = 5000;
 
 export interface MemberBackupSourceDependencies {
   readonly holds: LogHolds;
   readonly diskLog: Pick<DiskLog, 'read'>;
-  readonly driver: Pick<RaftDriver, 'leader'>;
+  readonly driver: Pick<RaftDriver, 'leader' | 'durable'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly revisionTimes: { timeOfEntry(index: number): number | undefined };
   readonly clock: Clock;
@@ -95,12 +97,25 @@ export class MemberBackupSource implements BackupSource {
     const { log, disk, walDirectory } = this.#data;
     // Entries that are not applied yet may still be replaced.
     if (last > this.position.index || last > log.storage.lastIndex()) return undefined;
+    await this.#untilDurable(last);
     const inMemory = log.storage.entries(first, last + 1, limitBytes);
     if (inMemory !== undefined) return inMemory;
     const evicted = await this.#evicted(first, last, limitBytes);
     if (evicted.length > 0) return evicted;
     // Read from the WAL after a start, or after the backup storage was unreachable for a long time.
     return await readEntries(disk, walDirectory, { first, last, limitBytes });
+  }
+
+  /** A forced start on this member would continue a backup that has more than its WAL. */
+  async #untilDurable(index: number): Promise<void> {
+    const { driver, clock } = this.#dependencies;
+    if (index <= driver.durable.index) return;
+    let cancel = (): void => {};
+    await new Promise<void>((resolve, reject) => {
+      const giveUp = (): void => reject(new Error("this member's disk hangs"));
+      cancel = clock.setTimeout(giveUp, WAL_WAIT_MS);
+      driver.durable.reaches(index).then(resolve, reject);
+    }).finally(() => cancel());
   }
 
   /** Entries that have left the memory in this run, and those that follow them. */

@@ -96,6 +96,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   readonly fewerMessages?: boolean;
   readonly followerCommits?: boolean;
   readonly stampsProposals?: boolean;
+  readonly appliesAhead?: boolean;
   /** Defragment at the start if that frees at least this many bytes; 0: never. */
   readonly bootstrapDefragThresholdBytes: number;
   /** Compare the data with that of other members before serving clients. */

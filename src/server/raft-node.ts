@@ -5,6 +5,7 @@ import { type ConfState, type MemoryStorage, RawNode } from '../raft/index.js';
 import { type Backend, Bucket } from '../storage/backend/index.js';
 import type { RaftLog } from './member-data.js';
 import type { ServerOptions } from './options.js';
+import { MAX_COMMITTED_BYTES } from './replication/apply-queue.js';
 import { CONF_STATE_KEY, confStateJson, parseConfState } from './state/conf-state.js';
 
 /**
@@ -12,8 +13,6 @@ import { CONF_STATE_KEY, confStateJson, parseConfState } from './state/conf-stat
  * the queue limit of the write-ahead log (128 MiB). Further requests wait in Proposals.
  */
 export const MAX_UNCOMMITTED_BYTES = 48 * 1024 * 1024;
-/** Limit of committed entries passed to the apply loop: enough to keep it busy. */
-const MAX_COMMITTED_BYTES = 16 * 1024 * 1024;
 /** Limit of entries in flight to one follower. With a slow follower, they wait in the leader's memory. */
 export const MAX_INFLIGHT_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
 
@@ -48,6 +47,7 @@ export function createRaftNode(
       fewerMessages: options.fewerMessages ?? true,
       followerCommits: options.followerCommits ?? true,
       stampsProposals: options.stampsProposals ?? true,
+      appliesAhead: options.appliesAhead ?? true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
       maxInflightBytes: MAX_INFLIGHT_BYTES,

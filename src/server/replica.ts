@@ -13,6 +13,7 @@ import {
   type SoftState,
 } from '../raft/index.js';
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
+import { Backlog } from './backlog.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './errors.js';
 import type { MemberData } from './member-data.js';
 import { MemberSnapshots } from './member-snapshots.js';
@@ -21,15 +22,18 @@ import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from '.
 import { PeerLink } from './peer-link.js';
 import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
 import type { DiskLog } from './replication/disk-log.js';
+import {
+  DiskMonitor,
+  ELECTION_TIMEOUTS_PER_TRANSFER,
+  successorsOf,
+} from './replication/disk-monitor.js';
 import { HeartbeatMonitor } from './replication/heartbeat-monitor.js';
 import { LeaderLoss } from './replication/leader-loss.js';
 import { LinearizableReads } from './replication/linearizable-reads.js';
-import { LogMonitor, successorsOf } from './replication/log-monitor.js';
 import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { ELECTION_TIMEOUTS_PER_TRANSFER, StoreMonitor } from './replication/store-monitor.js';
 import { ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
@@ -88,7 +92,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly timeouts: RequestTimeouts;
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
-  readonly logMonitor: LogMonitor;
+  readonly backlog: Backlog;
   readonly space: SpaceMonitor;
   readonly service: ServiceState;
   readonly #peerRooms: PeerRooms;
@@ -100,7 +104,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly #electionTimeoutMs: number;
   readonly #snapshots: MemberSnapshots;
   readonly #leaderLoss: LeaderLoss;
-  readonly #storeMonitor: StoreMonitor;
+  readonly #diskMonitor: DiskMonitor;
   readonly #heartbeatMonitor: HeartbeatMonitor;
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
@@ -116,7 +120,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   ) {
     const { clock, scope, logger, random } = dependencies;
     const { log, state, metrics } = data;
-    const { backend, cluster, lessor, store } = state;
+    const { backend, cluster, store } = state;
     const { memberId, wal, storage } = log;
     const { tickMs, electionTicks } = options;
     const electionTimeoutMs = electionTicks * tickMs;
@@ -133,6 +137,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const storeDirectory = layoutOf(options.dataDir).memberDirectory;
     const room = new DiskRoom({ ...data, ...state, wal, storeDirectory });
     const driver = new RaftDriver(options, { node, storage, wal, backend, room, clock, logger });
+    backend.follow(driver.durable);
     const writes = new WaitingWrites(MAX_WAITING_BYTES, { ...state, clock, room, driver });
     this.ids = ids;
     this.driver = driver;
@@ -174,14 +179,10 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       service,
       owner: this,
     });
-    this.logMonitor = new LogMonitor(
-      { memberId, tickMs, electionTicks },
-      { clock: scope, logger: this.#logger, wal, lessor, cluster, metrics, driver },
-    );
-    this.#storeMonitor = new StoreMonitor(
-      { memberId, tickMs, electionTicks },
-      { clock: scope, logger: this.#logger, backend, cluster, metrics, driver },
-    );
+    const timing = { memberId, tickMs, electionTicks, timeoutMs: requestTimeoutMs(options) };
+    const backlog = new Backlog(timing, { backend, metrics, service, driver });
+    this.backlog = backlog;
+    this.#diskMonitor = new DiskMonitor(timing, { ...parts, clock: scope, backlog });
     this.#heartbeatMonitor = new HeartbeatMonitor(
       { tickMs },
       { clock: scope, logger: this.#logger, driver, cluster, metrics },
@@ -314,8 +315,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     this.#useWitness();
     this.driver.start();
     this.space.start(state.alarms.has({ memberId: log.memberId, type: AlarmType.noSpace }));
-    this.logMonitor.start();
-    this.#storeMonitor.start();
+    this.#diskMonitor.start();
     this.#heartbeatMonitor.start();
     this.campaignIfAlone();
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
@@ -343,6 +343,10 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     this.#owner.applied();
     this.#snapshots.truncateIfDue(index, this.#applyLoop.confState);
     this.campaignIfAlone();
+  }
+
+  reported(): void {
+    this.#owner.applied();
   }
 
   roleChanged({ leader }: SoftState): void {

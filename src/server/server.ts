@@ -33,8 +33,8 @@ import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from '.
 import { OwnRequests } from './own-requests.js';
 import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
+import { unlessDiskHangs } from './replication/disk-monitor.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
-import { unlessDiskHangs } from './replication/log-monitor.js';
 import type { ProposalCallback } from './replication/proposals.js';
 import { type AutoCompactor, createAutoCompactor } from './services/auto-compaction/index.js';
 import {
@@ -342,12 +342,17 @@ export class KvorumServer {
     this.spaceAlarm.update();
     // 2. Raft, and the services that propose to it.
     this.raft.start();
-    this.publisher.start();
+    // Once the others know its name, a start would take a WAL without entries for lost data.
+    this.raft.driver.durable.reaches(1).then(
+      () => this.publisher.start(),
+      () => {},
+    );
     this.revisionTimes.start();
     this.scrub.start();
     void answerResets(this.options.dataDir, this.#rootPassword);
     // 3. These wait until the member has caught up, so that old entries do not count as new alarms or writes.
     void this.ready.then(() => {
+      this.raft.backlog.hasClients = true;
       this.spaceAlarm.caughtUp();
       if (!this.scope.isClosed) this.tenantQuotas.start();
     });
@@ -390,6 +395,16 @@ export class KvorumServer {
 
   get isOutOfService(): boolean {
     return this.raft.service.isOut;
+  }
+
+  /** Why this member is out of service; undefined if it is not. */
+  get outOfServiceReason(): string | undefined {
+    return this.isOutOfService ? this.raft.service.reason : undefined;
+  }
+
+  /** Whether writes wait here because the disk hangs. */
+  get isStalled(): boolean {
+    return this.raft.backlog.isStalled;
   }
 
   /** Whether NOSPACE is raised, or would be if a disk had room for its entry. */

@@ -24,8 +24,12 @@ import type { ForceRefusal, WholeDirectory } from './facts.js';
  */
 const SEARCHED_ENTRIES = 100;
 
-export function forceTokenOf(name: string, storage: MemoryStorage, revision: number): string {
-  const index = storage.lastIndex();
+export function forceTokenOf(
+  name: string,
+  storage: MemoryStorage,
+  revision: number,
+  index = storage.lastIndex(),
+): string {
   return `${name}@${storage.term(index) ?? 0}.${index}${checksumAt(storage, index, revision)}`;
 }
 
@@ -37,9 +41,9 @@ export function unusedForceToken(
   { name, forceNewClusterOnce }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
   storage: MemoryStorage,
   revision: number,
+  index = storage.lastIndex(),
 ): string {
-  const token = forceTokenOf(name, storage, revision);
-  const index = storage.lastIndex();
+  const token = forceTokenOf(name, storage, revision, index);
   return token === forceNewClusterOnce ? `${name}@${storage.term(index) ?? 0}.${index}` : token;
 }
 

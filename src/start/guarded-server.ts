@@ -131,11 +131,11 @@ export class GuardedServer extends KvorumServer {
     return hasHadLeader(this.data.log);
   }
 
-  /** The last entry of the Raft log. `occasion` is the force token that names it. */
+  /** The last entry of the Raft log that a restart would find. `occasion` is the force token that names it. */
   get logEnd(): { readonly term: number; readonly index: number; readonly occasion: string } {
     const { storage } = this.data.log;
-    const index = storage.lastIndex();
-    const occasion = unusedForceToken(this.options, storage, this.store.revision);
+    const { index } = this.raft.driver.durable;
+    const occasion = unusedForceToken(this.options, storage, this.store.revision, index);
     return { term: storage.term(index) ?? 0, index, occasion };
   }
 

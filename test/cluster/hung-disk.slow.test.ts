@@ -43,18 +43,21 @@ test('the log of a follower, then that of the leader, hangs: others go on, and n
   await run.finish();
 });
 
-test('the store of the leader hangs, and its log does not: it says so, and hands over', async (context) => {
+test('the store of the leader hangs, and its log does not: it says so, hands over, and serves on', async (context) => {
   const cluster = await Cluster.start(context, { size: 3 });
   const hung = await cluster.waitForLeader();
   const readiness = async () => (await fetch(`http://${hung.clientAddress}/readyz`)).text();
+  const findings = async () => (await fetch(`http://${hung.clientAddress}/findings`)).text();
   hung.hangStore();
   await hung.client.put('key', 'before');
-  await waitUntil('a word of the disk', async () => (await readiness()).includes('the store'));
+  await waitUntil('a word of the disk', async () => (await findings()).includes('the store has'));
   const { client } = await cluster.waitForLeader(cluster.others(hung));
   await client.put('key', 'after');
+  assert.equal((await hung.client.get('key'))?.value.toString(), 'after');
+  assert.equal(await readiness(), 'ok\n');
   assert.match(hung.output, /transferring the leadership, because the disk hangs/);
   hung.recoverDisk();
-  await waitUntil('readiness', async () => (await readiness()) === 'ok\n');
+  await waitUntil('its end', async () => !(await findings()).includes('disk_hangs'));
   assert.equal((await hung.client.get('key'))?.value.toString(), 'after');
 });
 

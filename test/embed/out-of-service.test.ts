@@ -72,7 +72,7 @@ for (const secure of [false, true]) {
       );
       // This connection is kept.
       if (isReady) assert.equal(await ask('/v3/kv/put'), 'ok');
-      service.set('out');
+      service.set('out', 'full');
       for (const path of ['/v3/kv/put', '/v3beta/kv/put']) await assert.rejects(ask(path), RESET);
       assert.equal(await ask('/livez'), 'ok');
       const place = { host: TCP.address, port };
@@ -88,7 +88,7 @@ for (const secure of [false, true]) {
         ask('/v3/watch', { connection: 'upgrade', upgrade: 'websocket' }),
         RESET,
       );
-      service.set('serving');
+      service.set('serving', 'full');
       await endSilently();
       assert.equal(await ask('/v3/kv/put'), 'ok');
     });
@@ -97,7 +97,7 @@ for (const secure of [false, true]) {
 
 test('a JSON call over HTTP/2 is reset with its connection', async (context) => {
   const { service, port, ask } = await start(context, { ...TCP, secure: true });
-  service.set('out');
+  service.set('out', 'full');
   const socket = connectTls({ port, ...TRUSTING, ALPNProtocols: ['h2', 'http/1.1'] });
   const session = connectHttp2(`https://${TCP.address}:${port}`, {
     createConnection: () => socket,
@@ -111,7 +111,7 @@ test('a JSON call over HTTP/2 is reset with its connection', async (context) => 
 
 test('a port without gRPC answers probes over HTTP/2 without TLS', async (context) => {
   const { service, port } = await start(context, { ...TCP, secure: false }, 'HTTP');
-  service.set('out');
+  service.set('out', 'full');
   const session = connectHttp2(`http://${TCP.address}:${port}`);
   assert.equal((await session.request({ ':path': '/livez' }).toArray()).join(''), 'ok');
   session.close();
@@ -122,7 +122,7 @@ test('a Unix socket, which has no reset, is closed', async (context) => {
   for (const secure of [false, true]) {
     const url = { kind: 'unix', text: '', path: `${path}${secure}`, secure } as const;
     const { service, ask } = await start(context, url);
-    service.set('out');
+    service.set('out', 'full');
     await assert.rejects(ask('/v3/kv/put'), /socket hang up/);
     assert.equal(await ask('/livez'), 'ok');
   }

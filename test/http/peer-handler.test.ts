@@ -56,6 +56,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       refusesPuts: false,
       asksToWait: false,
       isOutOfService: false,
+      isSlow: false,
     }),
     standing: async () => FACTS.standing,
     replace: () => Promise.reject(new Error('unused')),

@@ -20,6 +20,8 @@ const parameters = {
 
 const raft = fc.record({
   asyncStorageWrites: fc.boolean(),
+  stampsProposals: fc.boolean(),
+  appliesAhead: fc.constantFrom(true, true, false),
   preVote: fc.boolean(),
   checkQuorum: fc.boolean(),
   stepDownOnRemoval: fc.boolean(),

@@ -2,15 +2,29 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
-import { MessageType } from '../../src/raft/index.js';
+import { type Message, MessageType, RawNode } from '../../src/raft/index.js';
 import type { ServerOptions } from '../../src/server/index.js';
+import { LeaseForwarding } from '../../src/server/leases/lease-forwarding.js';
+import { Proposals } from '../../src/server/replication/proposals.js';
+import { WaitingWrites } from '../../src/server/space/waiting-writes.js';
 import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
+import { instead } from '../sim/planted/plant.js';
+import { trap } from '../sim/planted/trap.js';
 import { SimCluster } from '../start/sim-cluster.js';
 
 const PATIENT = { timeoutMs: 20_000 };
 const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
+
+const { offer } = WaitingWrites.prototype;
+const { submit } = Proposals.prototype;
+const { step } = RawNode.prototype;
+const IGNORES_STAMPS = instead(RawNode.prototype, 'step', {
+  value(this: RawNode, message: Message) {
+    step.call(this, message.type === MessageType.propose ? { ...message, term: 0 } : message);
+  },
+});
 
 async function start(server: Partial<ServerOptions> = {}, seed = 1) {
   const usual = { electionTicks: 10, preVote: true, snapshotCount: 100_000 };
@@ -99,90 +113,136 @@ test('a leader that stood still forwards none of the writes that have waited for
   assert.deepEqual((await outcome()).applied, [1]);
 });
 
-test('writes during transfers of the leadership are applied once', async () => {
-  const { cluster, leader, follower, third, writeFor, outcome } = await start();
-  cluster.network.latencyMs = 30;
-  for (const [from, to] of [
-    [leader, follower],
-    [follower, third],
-    [third, leader],
-  ] as const) {
-    void serverOf(from).leadership.moveTo(serverOf(to).memberId);
-    await writeFor(600, leader, follower, third);
-  }
-  const { longestMs, applied } = await outcome();
-  assert.deepEqual([applied, longestMs < 1000], [[1], true]);
-});
+trap(
+  'writes during transfers of the leadership are applied once',
+  { 'the stamp is ignored': IGNORES_STAMPS },
+  async () => {
+    const { cluster, leader, follower, third, writeFor, outcome } = await start();
+    cluster.network.latencyMs = 30;
+    for (const [from, to] of [
+      [leader, follower],
+      [follower, third],
+      [third, leader],
+    ] as const) {
+      void serverOf(from).leadership.moveTo(serverOf(to).memberId);
+      await writeFor(600, leader, follower, third);
+    }
+    const { longestMs, applied } = await outcome();
+    assert.deepEqual([applied, longestMs < 1000], [[1], true]);
+  },
+);
 
-test('writes that wait for room at the leader are applied once under the next', async () => {
-  const { cluster, leader, follower, writeFor, outcome } = await start();
-  const { term } = serverOf(leader);
-  // The leader cannot hand over while the writes arrive.
-  cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
-  leader.disk.freeBytes = LEAVES_FREE_BYTES.deletion + 2 ** 20;
-  await cluster.run(2100);
-  void writeFor(1, leader, follower);
-  await cluster.run(50);
-  assert.equal(serverOf(follower).raft.proposals.waitingCount, 1);
-  cluster.network.healAll();
-  serverOf(leader).raft.driver.transferLeader(serverOf(follower).memberId);
-  const { longestMs, applied } = await outcome();
-  assert.deepEqual([applied, longestMs < Infinity], [[1], true]);
-  assert.ok(serverOf(follower).term > term);
-});
+trap(
+  'writes that wait for room at the leader are applied once under the next',
+  {
+    'it carries them into the next term': instead(WaitingWrites.prototype, 'offer', {
+      value(this: WaitingWrites, writes: Parameters<typeof offer>[0]) {
+        offer.call(
+          this,
+          writes.map((write) => ({ ...write, onlyInTerm: 0 })),
+        );
+      },
+    }),
+  },
+  async () => {
+    const { cluster, leader, follower, writeFor, outcome } = await start();
+    const { term } = serverOf(leader);
+    // The leader cannot hand over while the writes arrive.
+    cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
+    leader.disk.freeBytes = LEAVES_FREE_BYTES.deletion + 2 ** 20;
+    await cluster.run(2100);
+    void writeFor(1, leader, follower);
+    await cluster.run(50);
+    assert.equal(serverOf(follower).raft.proposals.waitingCount, 1);
+    cluster.network.healAll();
+    serverOf(leader).raft.driver.transferLeader(serverOf(follower).memberId);
+    const { longestMs, applied } = await outcome();
+    assert.deepEqual([applied, longestMs < Infinity], [[1], true]);
+    assert.ok(serverOf(follower).term > term);
+  },
+);
 
-test('a write times out if its leader has not said that it honours stamps', async () => {
-  const { leader, follower, write, cutOff, outcome } = await start({ stampsProposals: false });
-  cutOff(leader);
-  void write(follower);
-  assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
-});
+trap(
+  'a write times out if its leader has not said that it honours stamps',
+  {
+    'it is repeated anyway': instead(RawNode.prototype, 'proposalTerm', {
+      get(this: RawNode) {
+        return this.term;
+      },
+    }),
+  },
+  async () => {
+    const { leader, follower, write, cutOff, outcome } = await start({ stampsProposals: false });
+    cutOff(leader);
+    void write(follower);
+    assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
+  },
+);
 
-test('a write whose client has given up is not repeated', async () => {
-  const { leader, follower, write, cutOff, outcome } = await start();
-  cutOff(leader);
-  void write(follower, { timeoutMs: 500 });
-  assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
-});
+trap(
+  'a write whose client has given up is not repeated',
+  {
+    'the deadline is forgotten': instead(Proposals.prototype, 'submit', {
+      value(this: Proposals, ...[kind, body, requester, callback]: Parameters<typeof submit>) {
+        submit.call(this, kind, body, requester, callback);
+      },
+    }),
+  },
+  async () => {
+    const { cluster, leader, follower, write, cutOff, outcome } = await start();
+    cutOff(leader);
+    void write(follower, { timeoutMs: 500 });
+    await cluster.run(3000);
+    assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
+  },
+);
 
-test('a write that arrives within a snapshot is not repeated', async () => {
-  const parts = await start({ snapshotCount: 10, snapshotCatchupEntries: 1 });
-  const { cluster, leader, follower, third, write, writeFor, cutOff, outcome } = parts;
-  const { memberId, raft } = serverOf(follower);
-  cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
-  const { lastIndex } = raft.driver;
-  const hidden = write(follower);
-  await cluster.run(20);
-  cutOff(follower);
-  await writeFor(600, third);
-  await cluster.settle(serverOf(leader).leadership.moveTo(serverOf(third).memberId));
-  assert.equal(raft.driver.lastIndex, lastIndex);
-  cluster.network.healAll();
-  await writeFor(2000, third);
-  assert.deepEqual((await outcome()).applied, [1]);
-  assert.equal(await hidden, Infinity);
-});
+trap(
+  'a write that arrives within a snapshot is not repeated',
+  { 'it is': instead(Proposals.prototype, 'snapshotInstalled', { value() {} }) },
+  async () => {
+    const parts = await start({ snapshotCount: 10, snapshotCatchupEntries: 1 });
+    const { cluster, leader, follower, third, write, writeFor, cutOff, outcome } = parts;
+    const { memberId, raft } = serverOf(follower);
+    cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
+    const { lastIndex } = raft.driver;
+    const hidden = write(follower);
+    await cluster.run(20);
+    cutOff(follower);
+    await writeFor(600, third);
+    await cluster.settle(serverOf(leader).leadership.moveTo(serverOf(third).memberId));
+    assert.equal(raft.driver.lastIndex, lastIndex);
+    cluster.network.healAll();
+    await writeFor(2000, third);
+    assert.deepEqual((await outcome()).applied, [1]);
+    assert.equal(await hidden, Infinity);
+  },
+);
 
-test('renewals and reads do not wait for the connection to a leader without power', async () => {
-  const { cluster, leader, follower, third, at, cutOff } = await start();
-  const { scheduler } = cluster;
-  await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
-  cutOff(leader);
-  leader.losePower();
-  const { term } = serverOf(follower);
-  await cluster.run(900);
-  // More than are sent at a time.
-  const calls = [follower, third].flatMap((machine) => [
-    ...Array.from({ length: 40 }, () => serverOf(machine).leases.requests.renew(7n)),
-    at(machine)
-      .call(Lease.methods.leaseTimeToLive, { id: 7n })
-      .then(({ grantedTtl }) => grantedTtl),
-    at(machine)
-      .call(KV.methods.range, { key: Buffer.from('kept') })
-      .then(({ count }) => 60 * count),
-  ]);
-  await cluster.until(() => serverOf(follower).term > term && serverOf(follower).leaderId !== 0n);
-  const electedMs = scheduler.nowMs;
-  assert.deepEqual(new Set(await cluster.settle(Promise.all(calls))), new Set([60]));
-  assert.ok(scheduler.nowMs - electedMs < 300, `${scheduler.nowMs - electedMs} ms`);
-});
+trap(
+  'renewals and reads do not wait for the connection to a leader without power',
+  { 'renewals wait': instead(LeaseForwarding.prototype, 'leaderChanged', { value() {} }) },
+  async () => {
+    const { cluster, leader, follower, third, at, cutOff } = await start();
+    const { scheduler } = cluster;
+    await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
+    cutOff(leader);
+    leader.losePower();
+    const { term } = serverOf(follower);
+    await cluster.run(900);
+    // More than are sent at a time.
+    const calls = [follower, third].flatMap((machine) => [
+      ...Array.from({ length: 40 }, () => serverOf(machine).leases.requests.renew(7n)),
+      at(machine)
+        .call(Lease.methods.leaseTimeToLive, { id: 7n })
+        .then(({ grantedTtl }) => grantedTtl),
+      at(machine)
+        .call(KV.methods.range, { key: Buffer.from('kept') })
+        .then(({ count }) => 60 * count),
+    ]);
+    await cluster.until(() => serverOf(follower).term > term && serverOf(follower).leaderId !== 0n);
+    const electedMs = scheduler.nowMs;
+    assert.deepEqual(new Set(await cluster.settle(Promise.all(calls))), new Set([60]));
+    assert.ok(scheduler.nowMs - electedMs < 300, `${scheduler.nowMs - electedMs} ms`);
+  },
+);

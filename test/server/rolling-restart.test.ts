@@ -22,6 +22,7 @@ function problemOf(states: string, size = states.length): Promise<string | undef
       snapshotBytes: 0,
       refusesPuts: false,
       asksToWait: false,
+      isSlow: false,
       isOutOfService: stateAt(url) === 'F',
     }),
     fact: fact as ClusterQueries['fact'],

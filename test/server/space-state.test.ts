@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { LEAVING_MS } from '../../src/server/service-state.js';
 import * as rules from '../../src/server/space/space-state.js';
 import { roomFor } from '../../src/storage/space-budget.js';
 
 const MIB = 2 ** 20;
-const { CHECK_MS, FULL_AFTER_MS, LEAVING_MS, PATIENCE_MS } = rules;
+const { CHECK_MS, FULL_AFTER_MS, PATIENCE_MS } = rules;
 type Facts = Partial<rules.Measurements> & { readonly freeMib: number };
 
 const other = (id: bigint, state?: 'ample' | 'tight' | 'full', snapshotBytes = 40 * MIB) =>

@@ -27,6 +27,7 @@ export class SimDisk extends FileTree {
   sizeBytes = Infinity;
   /** Writes and syncs do not come back before this is over. */
   #hangs: Promise<void> | undefined;
+  #hangsOnlyWal = false;
   #unhang: () => void = () => {};
   /** The next write fails with this. */
   nextError: string | undefined;
@@ -72,7 +73,9 @@ export class SimDisk extends FileTree {
     return this.#dice.chance(10);
   }
 
-  hang(): void {
+  /** `isOnlyWal`: the WAL has a disk of its own, and only that hangs. */
+  hang({ isOnlyWal = false } = {}): void {
+    this.#hangsOnlyWal = isOnlyWal;
     this.#hangs ??= new Promise((resolve) => {
       this.#unhang = resolve;
     });
@@ -123,7 +126,7 @@ export class SimDisk extends FileTree {
     life: Life,
     action: () => T,
     interrupted: () => unknown = action,
-    isOfNames = false,
+    kind?: 'names' | 'WAL',
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       let isDone = false;
@@ -142,14 +145,14 @@ export class SimDisk extends FileTree {
       };
       const start = (): void => {
         const durationMs = this.#dice.below(1000 * this.slownessMs) / 1000;
-        this.#begun(life, durationMs, isOfNames);
+        this.#begun(life, durationMs, kind === 'names');
         life.later(durationMs, act);
       };
       const forget = life.atEnd(() => {
         if (!isDone && this.#dice.chance(50)) interrupt(interrupted);
         isDone = true;
       });
-      if (this.#hangs === undefined) start();
+      if (this.#hangs === undefined || (this.#hangsOnlyWal && kind !== 'WAL')) start();
       else void this.#hangs.then(() => life.later(0, start));
     });
   }
@@ -205,7 +208,7 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
       file.writtenUnixMs = this.#life.unixMs();
       await this.change(dirname(path), (entries) => entries.set(basename(path), file));
     }
-    return new ProcessFile(disk.file(path), disk, this.#life);
+    return new ProcessFile(disk.file(path), disk, this.#life, dirname(path).endsWith('/wal'));
   }
 
   async freeBytes(): Promise<number> {
@@ -225,7 +228,7 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
     change: (entries: Map<string, Node>) => void,
   ): Promise<void> {
     const action = (): void => this.#disk.directory(directory).change(change);
-    await this.#disk.carryOut(this.#life, action, action, true);
+    await this.#disk.carryOut(this.#life, action, action, 'names');
   }
 }
 
@@ -233,8 +236,10 @@ class ProcessFile implements DiskFile {
   readonly #file: SimFile;
   readonly #disk: SimDisk;
   readonly #life: Life;
+  readonly #kind: 'WAL' | undefined;
 
-  constructor(file: SimFile, disk: SimDisk, life: Life) {
+  constructor(file: SimFile, disk: SimDisk, life: Life, isOfWal: boolean) {
+    this.#kind = isOfWal ? 'WAL' : undefined;
     this.#file = file;
     this.#disk = disk;
     this.#life = life;
@@ -277,7 +282,7 @@ class ProcessFile implements DiskFile {
   async close(): Promise<void> {}
 
   #later(done: DiskCallback, action: () => void, interrupted = action): void {
-    this.#disk.carryOut(this.#life, action, interrupted).then(
+    this.#disk.carryOut(this.#life, action, interrupted, this.#kind).then(
       () => done(null),
       (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
     );

@@ -15,6 +15,9 @@ import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
 import { WITNESS_FAULTS, WITNESS_WEIGHTS } from './witness-faults.js';
 
+/** A step lasts at most so much longer for a fault that has not come about. */
+const LONGEST_STRIKE_MS = 5000;
+
 /** In the middle of one of its next writes; some of these are long enough to be torn. */
 function whileItWrites(
   machine: SimMachine,
@@ -167,6 +170,32 @@ const FAULTS = {
     strike({ disk }, simulation, dice) {
       disk.hang();
       later(simulation, dice, () => disk.unhang());
+    },
+  },
+  'the disk of the WAL hangs': {
+    weight: 3,
+    strike({ disk }, simulation, dice) {
+      disk.hang({ isOnlyWal: true });
+      later(simulation, dice, () => disk.unhang());
+    },
+  },
+  'the WAL hangs, and then the machine loses power': {
+    weight: 4,
+    async strike(machine, simulation, dice) {
+      const { disk } = machine;
+      disk.hang({ isOnlyWal: dice.chance(50) });
+      await simulation.scheduler.sleep(dice.between(10, 3000));
+      if (!simulation.areFaultsOver) machine.losePower();
+      disk.unhang();
+      startLater(simulation, dice, machine);
+    },
+  },
+  'the disk hangs for longer than a request may take': {
+    weight: 1,
+    async strike({ disk }, simulation, dice) {
+      disk.hang();
+      simulation.scheduler.after(dice.between(7000, 12_000), () => disk.unhang());
+      await simulation.scheduler.sleep(LONGEST_STRIKE_MS);
     },
   },
   'a write fails': {

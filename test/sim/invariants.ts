@@ -38,13 +38,14 @@ export function checkClosed(machines: readonly SimMachine[]): void {
 
 /**
  * What must hold at every moment: a term has one leader at most, and whoever has applied an entry has the same state
- * after it as everybody else.
+ * after it as everybody else. A member never serves less than it has served before.
  */
 export class Invariants {
   readonly #leaders = new Map<number, string>();
   readonly #states = new Map<number, string>();
   /** The last entry that was looked at, by machine. */
   readonly #seen = new Map<string, number>();
+  readonly #served = new Map<string, number>();
 
   constructor() {
     checks.areCostlyOn = true;
@@ -54,7 +55,7 @@ export class Invariants {
 
   /** After a restore or a forced start, terms and indexes occur again. */
   forgetHistory(): void {
-    for (const known of [this.#leaders, this.#states, this.#seen]) known.clear();
+    for (const known of [this.#leaders, this.#states, this.#seen, this.#served]) known.clear();
   }
 
   /** Throws if something does not hold. */
@@ -73,6 +74,12 @@ export class Invariants {
       const { appliedIndex, store, lessor } = server;
       // The state of a snapshot is on its way in.
       if (!store.isReadable) continue;
+      if (machine.service !== undefined) {
+        const served = this.#served.get(name) ?? 0;
+        if (appliedIndex < served)
+          throw new Error(`${life} serves entry ${appliedIndex} after ${served}`);
+        this.#served.set(name, appliedIndex);
+      }
       if (appliedIndex === this.#seen.get(name)) continue;
       // It is for the member and its clients to come upon the damage.
       if (machine.hasDamagedStore) continue;

@@ -27,6 +27,7 @@ export class ServiceCheck {
   #committedIndex = 0;
   /** The end of each log before the last event. A member that leaves takes more entries at once. */
   readonly #lastIndexes = new Map<SimMachine, number>();
+  readonly #sickMs = new Map<SimMachine, number>();
   readonly #shortMs = new Map<SimMachine, number>();
   /** The members that are out of service, and when each last had a reason. */
   readonly #excusedMs = new Map<SimMachine, number>();
@@ -46,16 +47,22 @@ export class ServiceCheck {
       const hasSeenRoom =
         machine.disk.freeBytes > LEAVES_FREE_BYTES.besideReader && !machine.process?.isHeld;
       if (!hasSeenRoom || machine.disk.sizeBytes < Infinity) this.#shortMs.set(machine, nowMs);
+      if (!machine.disk.isHealthy || machine.process?.isHeld) this.#sickMs.set(machine, nowMs);
       if (server?.isOutOfService !== true) {
         this.#excusedMs.delete(machine);
         this.#lastIndexes.set(machine, server?.raft.driver.lastIndex ?? 0);
         continue;
       }
       if (!this.#excusedMs.has(machine)) {
-        if ((this.#lastIndexes.get(machine) ?? 0) >= this.#committedIndex)
+        const isSlow = server.raft.service.cause === 'slow';
+        const hasAll = (this.#lastIndexes.get(machine) ?? 0) >= this.#committedIndex;
+        if (hasAll && !isSlow)
           throw new Error(`${life} leaves service, although it has all that is committed`);
-        if (nowMs - (this.#shortMs.get(machine) ?? -Infinity) > RETURN_MS)
-          throw new Error(`${life} leaves service, although its disk has room`);
+        const troubledMs = (isSlow ? this.#sickMs : this.#shortMs).get(machine) ?? -Infinity;
+        if (nowMs - troubledMs > RETURN_MS)
+          throw new Error(
+            `${life} leaves service, although its disk ${isSlow ? 'is quick' : 'has room'}`,
+          );
         this.#excusedMs.set(machine, nowMs);
       }
       const voters = server.cluster.votingMembers().map(({ id }) => id);

@@ -46,6 +46,7 @@ const MOST_HAPPENINGS = 30_000;
 const MOST_RESTARTS = 5;
 /** How many members have each departure from etcd's Raft. The others behave as an etcd does. */
 const DEPARTURE_PERCENT = 80;
+type Departure = 'fewerMessages' | 'followerCommits' | 'stampsProposals' | 'appliesAhead';
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -142,13 +143,15 @@ export class Simulation {
         names.includes(name) && { firstMembers, autoReplace: true };
       const closes = this.has('root password') && { initialRootPasswordFile: PASSWORD_FILE };
       // With dice of its own, so that all else stays as it was.
-      const fewerMessages =
-        server.fewerMessages ?? new Dice(`${seed} ${name}`).chance(DEPARTURE_PERCENT);
-      const followerCommits =
-        server.followerCommits ?? new Dice(`${seed} ${name} commits`).chance(DEPARTURE_PERCENT);
-      const stampsProposals =
-        server.stampsProposals ?? new Dice(`${seed} ${name} stamps`).chance(DEPARTURE_PERCENT);
-      const own = { leaderPriority, fewerMessages, followerCommits, stampsProposals };
+      const has = (option: Departure, word = ''): boolean =>
+        server[option] ?? new Dice(`${seed} ${name}${word}`).chance(DEPARTURE_PERCENT);
+      const own = {
+        leaderPriority,
+        fewerMessages: has('fewerMessages'),
+        followerCommits: has('followerCommits', ' commits'),
+        stampsProposals: has('stampsProposals', ' stamps'),
+        appliesAhead: has('appliesAhead', ' ahead'),
+      };
       const options = { ...server, ...cluster, ...numbered, ...closes, ...own };
       const machine = new SimMachine(
         { name, clockRate, server: options },

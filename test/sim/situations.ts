@@ -46,6 +46,7 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['WAL write failed', 'a write of the log fails'],
   ['slow fdatasync', 'a sync takes long'],
   [`${OUT_OF_SERVICE}: free space or enlarge the volume`, 'a member goes out of service'],
+  [`${OUT_OF_SERVICE.replace('full', 'too slow')}: check the disk`, 'a slow disk ends the service'],
   ['going on alone', 'a member goes on alone'],
   ['no election: waiting for the witness', 'a candidate waits for the witness'],
   ['transfer is in progress already', 'a handover is asked for twice'],

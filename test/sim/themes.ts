@@ -47,6 +47,26 @@ export const FOLLOWERS_AHEAD: Bias = {
   server: { ...CUTS.server, followerCommits: true, fewerMessages: true },
 };
 
+/** Members that answer from memory while their leaders change, and then lose it. */
+export const AHEAD_OF_DISKS: Bias = {
+  ...CUTS,
+  steps: 5,
+  stepMs: [200, 3000],
+  faults: {
+    'the WAL hangs, and then the machine loses power': 4,
+    'the disk of the WAL hangs': 2,
+    'the disk hangs for longer than a request may take': 2,
+    'the disk is slow': 2,
+    'nobody hears it': 2,
+    'it is to lead': 2,
+    'the past is compacted': 1,
+    'a guest joins': 1,
+  },
+  readers: ['watches of parts'],
+  leaderPercent: 30,
+  server: { ...CUTS.server, appliesAhead: true, stampsProposals: true },
+};
+
 /** Elections that are not over when those who vote begin anew. */
 export const ELECTIONS: Bias = {
   members: 3,
@@ -194,6 +214,7 @@ export const THEMES: readonly Bias[] = [
   POWER_CUTS,
   SNAPSHOTS,
   CUTS,
+  AHEAD_OF_DISKS,
   ELECTIONS,
   HANDOVERS,
   WATCHES,

@@ -17,6 +17,9 @@ import { KeptRevisions } from './kept-revisions.js';
 import { type SweepOwner, sweepRecords } from './sweep.js';
 import { SweepPacer } from './sweep-pacer.js';
 
+/** Behind a slow disk, the rest of the store's buffer is kept for the writes of clients. */
+const BUFFER_SHARE = 1 / 4;
+
 export interface CompactorOptions {
   batchLimit: number;
   sleepIntervalMs: number;
@@ -336,6 +339,7 @@ export class Compactor {
     });
     this.counts.removedRecords += this.removals.length;
     this.removals = [];
+    if ((store.unflushedShare ?? 0) > BUFFER_SHARE) await store.whenWritten?.();
     await (pauseMs > 0 ? this.rest(pauseMs) : nextTurn(clock));
     this.checkStopped();
   }

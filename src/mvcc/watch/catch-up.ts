@@ -183,7 +183,8 @@ export class CatchUp {
   private rangeFrom(revision: number): RecordScanRange {
     const { space } = this.dependencies;
     const end = Math.max(revision, Math.min(space.records.recent.completeFrom, space.revision + 1));
-    return { gte: encodeMainRevision(revision), lt: encodeMainRevision(end), isChecked: true };
+    const [gte, lt] = [encodeMainRevision(revision), encodeMainRevision(end)];
+    return { gte, lt, isChecked: true, isUrgent: true };
   }
 
   private async runPasses(epoch: number): Promise<void> {

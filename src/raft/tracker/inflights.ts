@@ -7,8 +7,8 @@ export interface InflightLimits {
 }
 
 /**
- * The append messages in flight to one follower: a ring buffer of (last index, size) that grows up to the
- * limit. Indexes are added in ascending order and removed from the front.
+ * The append messages in flight to one follower: a ring buffer of (last index, size) that grows as
+ * needed. Indexes are added in ascending order and removed from the front.
  */
 export class Inflights {
   readonly #limits: InflightLimits;
@@ -17,6 +17,8 @@ export class Inflights {
   #start = 0;
   #count = 0;
   #bytes = 0;
+  /** So many of the oldest have arrived, and wait only for the follower's disk. They count by their size alone. */
+  #receivedCount = 0;
 
   constructor(limits: InflightLimits) {
     this.#limits = limits;
@@ -29,7 +31,8 @@ export class Inflights {
 
   /** Whether no further message may be sent. */
   get full(): boolean {
-    return this.#count >= this.#limits.maxMessages || this.#bytes >= this.#limits.maxBytes;
+    const { maxMessages, maxBytes } = this.#limits;
+    return this.#count - this.#receivedCount >= maxMessages || this.#bytes >= maxBytes;
   }
 
   /** Adds a message that ends at `index` and has `sizeBytes` of entries. It may exceed the byte limit. */
@@ -50,6 +53,15 @@ export class Inflights {
       this.#bytes -= this.#sizes[this.#start] as number;
       this.#start = this.#start + 1 === capacity ? 0 : this.#start + 1;
       this.#count--;
+      if (this.#receivedCount > 0) this.#receivedCount--;
+    }
+  }
+
+  /** The follower has the messages that end at or before `index` in its memory. */
+  receivedUpTo(index: number): void {
+    for (; this.#receivedCount < this.#count; this.#receivedCount++) {
+      const position = (this.#start + this.#receivedCount) % this.#indexes.length;
+      if ((this.#indexes[position] as number) > index) return;
     }
   }
 
@@ -58,11 +70,12 @@ export class Inflights {
     this.#start = 0;
     this.#count = 0;
     this.#bytes = 0;
+    this.#receivedCount = 0;
   }
 
-  /** Doubles the ring buffer, up to the limit, and moves the oldest message to the front. */
+  /** Doubles the ring buffer, and moves the oldest message to the front. */
   #grow(): void {
-    const capacity = Math.min(Math.max(2 * this.#indexes.length, 8), this.#limits.maxMessages);
+    const capacity = Math.max(2 * this.#indexes.length, 8);
     const indexes = new Array<number>(capacity).fill(0);
     const sizes = new Array<number>(capacity).fill(0);
     for (let offset = 0; offset < this.#count; offset++) {

@@ -43,6 +43,8 @@ export class Progress {
   knowsAnnouncements = false;
   /** At the last heartbeat, it had not acknowledged what was committed at the one before. */
   lags = false;
+  /** The follower's last receipt, see `receipts.ts`. Unlike `match`, it may be lost again. */
+  received = 0;
   readonly inflights: Inflights;
   /** The highest commit index sent to the follower. */
   #sentCommit = 0;
@@ -64,6 +66,7 @@ export class Progress {
     copy.pendingSnapshot = this.pendingSnapshot;
     copy.announced = this.announced;
     copy.knowsAnnouncements = this.knowsAnnouncements;
+    copy.received = this.received;
     copy.lags = this.lags;
     copy.#sentCommit = this.#sentCommit;
     return copy;
@@ -79,14 +82,14 @@ export class Progress {
   becomeProbe(): void {
     const pendingSnapshot = this.state === ProgressState.snapshot ? this.pendingSnapshot : 0;
     this.#resetState(ProgressState.probe);
-    this.next = Math.max(this.match, pendingSnapshot) + 1;
+    this.next = Math.max(this.match, this.received, pendingSnapshot) + 1;
     this.#sentCommit = Math.min(this.#sentCommit, this.next - 1);
   }
 
   /** The follower's log is known to match, so continue from there without waiting for responses. */
   becomeReplicate(): void {
     this.#resetState(ProgressState.replicate);
-    this.next = this.match + 1;
+    this.next = Math.max(this.match, this.received) + 1;
   }
 
   /** A snapshot at `index` was sent, so wait for it. */
@@ -146,13 +149,14 @@ export class Progress {
   maybeDecreaseTo(rejected: number, matchHint: number): boolean {
     if (this.state === ProgressState.replicate) {
       if (rejected <= this.match) return false;
-      this.next = this.match + 1;
+      this.next = Math.max(this.match, Math.min(this.received, matchHint)) + 1;
     } else {
       // Only one probe is sent at a time, so a rejection of any other index is outdated.
       if (this.next - 1 !== rejected) return false;
       this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1);
       this.appendPaused = false;
     }
+    this.received = Math.min(this.received, this.next - 1);
     this.#sentCommit = Math.min(this.#sentCommit, this.next - 1);
     return true;
   }

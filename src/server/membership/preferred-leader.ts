@@ -5,6 +5,7 @@ import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { PeerLink } from '../peer-link.js';
+import { diskHangs } from '../replication/disk-monitor.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { Leadership } from './leadership.js';
@@ -131,7 +132,7 @@ export class PreferredLeader {
     const isLeader = driver.leader === localId;
     if (isLeader || driver.leader === 0n || scope.nowMs() < this.#pausedUntilMs) return false;
     const isVoter = cluster.votingMembers().some(({ id }) => id === localId);
-    return isVoter && space?.isFull !== true && metrics.logHungMs + metrics.storeHungMs === 0;
+    return isVoter && space?.isFull !== true && !diskHangs(metrics);
   }
 
   async #priorityOfLeader(): Promise<number> {

@@ -6,6 +6,7 @@ import type { Timeline } from '../../base/timeline.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { ProposalCallback, Proposals } from '../replication/proposals.js';
 import { supports } from '../state/releases.js';
 import { withTimeline } from '../state/timeline-entry.js';
@@ -33,11 +34,15 @@ export interface PublisherDependencies {
     Proposals,
     'submit' | 'submitInBothForms' | 'proposeAsLeader' | 'proposeAsLeaderInBothForms'
   >;
+  readonly reads: Pick<LinearizableReads, 'wait'>;
   /** Whether the member's data is restored, and has no entry of a leader yet. */
   readonly isJustRestored?: () => boolean;
 }
 
-/** Publishes this member's name and client URLs to the cluster. The member serves clients only after that. */
+/**
+ * Publishes this member's name and client URLs to the cluster. The member serves clients only after that, so it has
+ * applied again whatever it had served from memory before a crash.
+ */
 export class Publisher {
   /** Resolves when the cluster knows the name and URLs. */
   readonly published: Promise<void>;
@@ -55,14 +60,22 @@ export class Publisher {
   }
 
   /**
-   * Call it after a snapshot was installed. If the name and URLs are already published, the member is ready,
+   * Call it after a snapshot was installed. If the name and URLs are already published, the member is ready once it has caught up,
    * although the result of its proposal was lost.
    */
   found(member: Member | undefined): void {
     const { name, clientUrls } = this.#options;
     const known = [...(member?.clientUrls ?? [])].sort().join();
-    if (member?.name === name && known === [...clientUrls].sort().join()) this.#resolve();
+    if (member?.name === name && known === [...clientUrls].sort().join()) this.#catchUp();
     else if (member?.moved) this.#repeat();
+  }
+
+  #catchUp(): void {
+    const { scope, reads } = this.#dependencies;
+    reads.wait((error) => {
+      if (error === null) this.#resolve();
+      else if (!scope.isClosed) scope.setTimeout(() => this.#catchUp(), RETRY_MS);
+    });
   }
 
   /** Publishes again. A member that did not know of a move has published too early. */

@@ -7,11 +7,12 @@ import {
   type RawNode,
 } from '../../raft/index.js';
 import type { AppendQueue } from './append-queue.js';
+import { MAX_COMMITTED_BYTES } from './apply-queue.js';
 import { memoryBytesOf, type UnappliedBytes } from './unapplied-bytes.js';
 
 /**
- * A member that catches up or loads a snapshot gets entries faster than it applies them. They stay in memory until then,
- * and a start reads them all.
+ * A member that catches up or loads a snapshot gets entries faster than it applies them. They stay in memory until they are
+ * applied and durable, and a start reads them all.
  */
 export const MAX_UNAPPLIED_BYTES = memoryLimitBytes(1024 * 1024 * 1024, 1 / 32);
 /** Twice what Node reads from a socket before a pause can take effect. */
@@ -38,6 +39,7 @@ export interface AppendGateDependencies {
   readonly node: Pick<RawNode, 'step' | 'newEntriesOf' | 'term' | 'leader' | 'committedIndex'>;
   readonly appends: Pick<AppendQueue, 'isBlocked'>;
   readonly applies: { readonly index: number };
+  readonly durable: { readonly index: number };
   readonly unapplied: UnappliedBytes;
   readonly room: AppendRoom | undefined;
 }
@@ -73,6 +75,13 @@ export class AppendGate {
   /** So many appends wait that the leader's stream is paused. */
   get hasPaused(): boolean {
     return this.#hasPaused;
+  }
+
+  /** How much of its memory the log takes while this member is ahead of its WAL. At 1 it cannot go on. */
+  get aheadShare(): number {
+    const { applies, durable, unapplied } = this.#dependencies;
+    if (applies.index < durable.index) return 0;
+    return unapplied.sizeBytes / Math.min(this.#maxUnappliedBytes, MAX_COMMITTED_BYTES);
   }
 
   /** Throws like {@link RawNode.step}. */
@@ -130,11 +139,11 @@ export class AppendGate {
   }
 
   #hasMemoryFor({ logTerm, term }: Message): boolean {
-    const { node, applies, unapplied } = this.#dependencies;
-    if (unapplied.after(applies.index) <= this.#maxUnappliedBytes) return true;
+    const { node, applies, durable, unapplied } = this.#dependencies;
+    if (unapplied.sizeBytes <= this.#maxUnappliedBytes) return true;
     // Entries of earlier terms are committed only with one of the leader's term (Raft paper §5.4.2). If nothing else is
     // left to apply, waiting would free no memory.
-    return logTerm < term && applies.index >= node.committedIndex;
+    return logTerm < term && Math.min(applies.index, durable.index) >= node.committedIndex;
   }
 
   /** Raft commits only up to the place of an append. Entries that it has already would keep their memory. */

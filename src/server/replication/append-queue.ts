@@ -11,6 +11,7 @@ import {
 } from '../../raft/index.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { ApplyQueue } from './apply-queue.js';
+import type { DurableLog } from './durable-log.js';
 import type { UnappliedBytes } from './unapplied-bytes.js';
 
 /** Further writes wait while this much is queued in the WAL, which fails at 128 MiB. */
@@ -46,6 +47,7 @@ export interface AppendQueueDependencies {
   readonly wal: Wal;
   readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo' | 'index'>;
   readonly unapplied: UnappliedBytes;
+  readonly durable: DurableLog;
 }
 
 /** What waits until the state of a snapshot is loaded. */
@@ -64,7 +66,7 @@ export class AppendQueue {
   /** Storage-append messages that wait for a snapshot or for the disk. */
   readonly #messages: Message[] = [];
   readonly #unapplied: UnappliedBytes;
-  #durableIndex: number;
+  readonly #durable: DurableLog;
   /** Appends that the WAL has not confirmed yet. */
   #writingCount = 0;
   /** Responses of the appends that the last sync has made durable. */
@@ -77,7 +79,7 @@ export class AppendQueue {
 
   constructor(
     options: AppendQueueOptions,
-    { driver, storage, wal, applies, unapplied }: AppendQueueDependencies,
+    { driver, storage, wal, applies, unapplied, durable }: AppendQueueDependencies,
   ) {
     this.#memberId = options.memberId;
     this.#unapplied = unapplied;
@@ -85,25 +87,27 @@ export class AppendQueue {
     this.#storage = storage;
     this.#wal = wal;
     this.#applies = applies;
-    this.#durableIndex = storage.lastIndex();
-    const end = this.#durableIndex + 1;
+    this.#durable = durable;
+    const end = storage.lastIndex() + 1;
     if (applies.index + 1 < end)
       this.#unapplied.add(storage.entries(applies.index + 1, end, NO_LIMIT) ?? []);
   }
 
-  /** The last entry on disk. It goes back only when a leader replaces uncommitted entries. */
-  get durableIndex(): number {
-    return this.#durableIndex;
-  }
-
   add(message: Message): void {
+    const last = message.entries.at(-1)?.index ?? snapshotOf(message)?.metadata.index;
+    if (last !== undefined) this.#durable.begin(last + 1 - message.entries.length, last);
     this.#messages.push(message);
     this.#pump();
   }
 
+  /** Whether the WAL and the storage have been given all entries. */
+  get isEmpty(): boolean {
+    return this.#messages.length === 0;
+  }
+
   /** Whether a further write would have to wait. */
   get isBlocked(): boolean {
-    return this.#messages.length > 0 || this.#isWalBusy;
+    return !this.isEmpty || this.#isWalBusy;
   }
 
   /** Whether Raft has accepted the snapshot at this index, and it is not installed yet. */
@@ -151,9 +155,10 @@ export class AppendQueue {
     this.#wal.append(hardState, entries, (error) => {
       if (error !== null) {
         this.#driver.fail(error);
+        this.#durable.fail(error);
         return;
       }
-      this.#durableIndex = entries.at(-1)?.index ?? this.#durableIndex;
+      if (entries.length > 0) this.#durable.end();
       this.#written(message.responses);
       this.#pump();
     });
@@ -214,7 +219,7 @@ export class AppendQueue {
   #replaceLog(message: Message, snapshot: Snapshot): void {
     const { index } = snapshot.metadata;
     this.#applies.skipTo(index);
-    this.#durableIndex = message.entries.at(-1)?.index ?? index;
+    this.#durable.end();
     this.#storage.applySnapshot(snapshot);
     this.#storage.append(message.entries);
     this.#unapplied.clear();

@@ -1,8 +1,12 @@
 import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
-import type { Entry, Message, RawNode } from '../../raft/index.js';
+import { type Entry, EntryType, type Message, type RawNode } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
+import { timelineOfEntry } from '../state/timeline-entry.js';
+import type { DurableLog } from './durable-log.js';
 
+/** Limit of the entries that Raft has passed on and that are not both applied and durable yet. */
+export const MAX_COMMITTED_BYTES = 16 * 1024 * 1024;
 /** Time for applying entries per turn, so that other work, above all heartbeats, can run. */
 const APPLY_SLICE_MS = 5;
 
@@ -20,14 +24,16 @@ export interface EntryApplier {
 export interface ApplyOwner {
   /** Entries up to `index` are applied. */
   applied(index: number): void;
+  /** Raft has heard of entries that were applied earlier. */
+  reported(): void;
 }
 
 /** The driver, as the queue sees it. */
 export interface ApplyDriver {
   readonly outlets: { readonly applier: EntryApplier; readonly owner: ApplyOwner };
   readonly isStopped: boolean;
-  /** The last entry that is on this member's disk. */
-  readonly durableIndex: number;
+  /** Whether the WAL has been given the whole log. */
+  readonly isLogHandedOver: boolean;
   process(): void;
   fail(error: unknown): void;
 }
@@ -37,32 +43,43 @@ export interface ApplyQueueDependencies {
   readonly node: Pick<RawNode, 'step' | 'committedIndex' | 'appliedIndex'>;
   /** While the backend is full, no entries are applied. */
   readonly backend: Pick<Backend, 'isFull' | 'whenNotFull'>;
+  readonly durable: DurableLog;
   readonly clock: Clock;
 }
 
-/** Applies the entries that Raft has committed, a few milliseconds in each turn. */
+/**
+ * Applies the entries that Raft has committed, a few milliseconds in each turn. They are on a quorum of disks, so they
+ * need not wait for this member's. Raft hears of them only once they are durable here too: until then it keeps them in
+ * memory, and counts them against its limits.
+ */
 export class ApplyQueue {
   readonly #driver: ApplyDriver;
   readonly #node: ApplyQueueDependencies['node'];
   readonly #backend: ApplyQueueDependencies['backend'];
+  readonly #durable: DurableLog;
   readonly #clock: Clock;
   /** Storage-apply messages in order. `#offset` entries of the first one are already applied. */
   readonly #messages: Message[] = [];
   #offset = 0;
+  /** Those that are applied, and that Raft has not heard of. */
+  readonly #unreported: Message[] = [];
   /**
    * The last entry that was given to the applier. It rises by one, or to the index of a snapshot,
-   * and is never beyond what is committed or what is durable on this member.
+   * and is never beyond what is committed.
    */
   #index: number;
   #isDeferred = false;
+  /** The next entry waits for the WAL. */
+  #awaitsLog = false;
   /** Set while an entry is being applied over several turns. */
   #applying: Promise<void> | undefined;
   #whenEmpty: (() => void) | undefined;
 
-  constructor({ driver, node, backend, clock }: ApplyQueueDependencies) {
+  constructor({ driver, node, backend, durable, clock }: ApplyQueueDependencies) {
     this.#driver = driver;
     this.#node = node;
     this.#backend = backend;
+    this.#durable = durable;
     this.#clock = clock;
     this.#index = node.appliedIndex;
   }
@@ -74,12 +91,38 @@ export class ApplyQueue {
 
   add(message: Message): void {
     const { committedIndex } = this.#node;
-    const { durableIndex } = this.#driver;
     const last = message.entries.at(-1)?.index ?? 0;
     invariant(last <= committedIndex, 'applied entries are committed', last, committedIndex);
-    invariant(last <= durableIndex, 'applied entries are durable', last, durableIndex);
     this.#messages.push(message);
     if (!this.#isDeferred) this.#applySlice();
+  }
+
+  /** Call it when writes to the WAL have ended. */
+  written(): void {
+    if (this.#report()) this.#driver.outlets.owner.reported();
+    if (!this.#awaitsLog) return;
+    this.#awaitsLog = false;
+    this.#defer(undefined);
+  }
+
+  /** Returns whether there was anything to report. */
+  #report(): boolean {
+    const count = this.#unreported.length;
+    for (let next = this.#unreported[0]; next !== undefined; next = this.#unreported[0]) {
+      if ((next.entries.at(-1)?.index ?? 0) > this.#durable.index) break;
+      this.#unreported.shift();
+      for (const response of next.responses) this.#node.step(response);
+    }
+    return this.#unreported.length < count;
+  }
+
+  /**
+   * Members and timeline have effects that no restart takes back: in Raft, in the witness and in files. And the rest of
+   * the member reads applied entries from the storage, which gets them together with the WAL.
+   */
+  #mustBeDurable(entry: Entry): boolean {
+    const isOfCluster = entry.type !== EntryType.normal || timelineOfEntry(entry) !== undefined;
+    return isOfCluster || !this.#driver.isLogHandedOver;
   }
 
   /** Resolves when all entries are applied, or the queue is stopped. For one caller at a time. */
@@ -121,7 +164,8 @@ export class ApplyQueue {
       this.#messages.shift();
       this.#offset = 0;
       const last = message.entries[message.entries.length - 1];
-      for (const response of message.responses) this.#node.step(response);
+      this.#unreported.push(message);
+      this.#report();
       if (last !== undefined) this.#driver.outlets.owner.applied(last.index);
       // A client that puts one large value after the other has a message for each of them.
       if (this.#backend.isFull) {
@@ -141,6 +185,12 @@ export class ApplyQueue {
       if (entry === undefined) break;
       const { index } = entry;
       invariant(index === this.#index + 1, 'entries are applied without gaps', index, this.#index);
+      if (index > this.#durable.index && this.#mustBeDurable(entry)) {
+        this.#isDeferred = true;
+        this.#awaitsLog = true;
+        if (this.#offset > 0) owner.applied(this.#index);
+        return false;
+      }
       this.#index = index;
       const applying = applier.apply(entry);
       this.#offset++;

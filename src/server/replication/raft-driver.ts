@@ -31,6 +31,7 @@ import {
 } from './append-gate.js';
 import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
+import { DurableLog } from './durable-log.js';
 import { HeldProposals, MAX_HELD_MS } from './held-proposals.js';
 import { UnappliedBytes } from './unapplied-bytes.js';
 import type { WriteRoom } from './write-room.js';
@@ -40,7 +41,7 @@ export interface RaftDriverOptions extends AppendGateOptions {
 }
 
 /** Why a member must not campaign. Each reason has one owner, who alone lifts it. */
-export type CampaignBan = 'log hangs' | 'store hangs' | 'no data' | 'timeline';
+export type CampaignBan = 'disk hangs' | 'no data' | 'timeline';
 
 /** The owner of the log and the state. */
 export interface DriverOwner extends ApplyOwner, SnapshotOwner {
@@ -79,6 +80,7 @@ export interface RaftDriverDependencies {
  * for the disk.
  */
 export class RaftDriver implements AppendDriver, ApplyDriver {
+  readonly durable: DurableLog;
   readonly #options: RaftDriverOptions;
   readonly #node: RawNode;
   readonly #storage: MemoryStorage;
@@ -105,8 +107,11 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.#clock = clock;
     this.#logger = logger.child('server/raft');
     this.#held = new HeldProposals(clock);
-    this.#applies = new ApplyQueue({ driver: this, node, backend, clock });
-    const shared = { driver: this, applies: this.#applies, unapplied: new UnappliedBytes() };
+    const durable = new DurableLog(storage.lastIndex());
+    this.durable = durable;
+    this.#applies = new ApplyQueue({ driver: this, node, backend, durable, clock });
+    const unapplied = new UnappliedBytes(() => Math.min(this.#applies.index, durable.index));
+    const shared = { driver: this, applies: this.#applies, durable, unapplied };
     this.#appends = new AppendQueue({ memberId: node.id }, { ...shared, storage, wal });
     this.#gate = new AppendGate(options, { ...shared, node, appends: this.#appends, room });
   }
@@ -180,13 +185,23 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#node.entries(first, last);
   }
 
-  /** The last entry that was reported to Raft as applied. */
+  /** The last entry that was reported to Raft as applied. It is durable too. */
   get reportedIndex(): number {
     return this.#node.appliedIndex;
   }
 
-  get durableIndex(): number {
-    return this.#appends.durableIndex;
+  /** See {@link RawNode.knownCommitIndex}. */
+  get knownCommitIndex(): number {
+    return this.#node.knownCommitIndex;
+  }
+
+  /** See {@link AppendGate.aheadShare}. */
+  get aheadShare(): number {
+    return this.#gate.aheadShare;
+  }
+
+  get isLogHandedOver(): boolean {
+    return this.#appends.isEmpty;
   }
 
   get hasPausedAppends(): boolean {
@@ -459,6 +474,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
         if (response.to !== this.#node.id) outgoing.push(response);
         else this.#stepOwn(response);
       }
+      this.#applies.written();
     } catch (error) {
       this.fail(error);
       return;

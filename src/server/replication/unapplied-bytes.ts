@@ -4,15 +4,28 @@ import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
 export const memoryBytesOf = (entries: readonly Entry[]): number =>
   payloadsSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES;
 
-/** The memory of the entries that are in the log and not applied yet, counted by whole appends. */
+/** The memory of the entries that are in the log and not both applied and durable yet, counted by whole appends. */
 export class UnappliedBytes {
+  readonly #doneIndex: () => number;
   readonly #appends: { readonly lastIndex: number; readonly sizeBytes: number }[] = [];
   #sizeBytes = 0;
+
+  /** `doneIndex` gives the last entry that is both. */
+  constructor(doneIndex: () => number) {
+    this.#doneIndex = doneIndex;
+  }
+
+  get sizeBytes(): number {
+    this.#forgetUpTo(this.#doneIndex());
+    return this.#sizeBytes;
+  }
 
   /** The entries replace those from their first index on. */
   add(entries: readonly Entry[]): void {
     const [first] = entries;
     if (first === undefined) return;
+    // Nobody asks a leader for the size, so its list would only grow.
+    this.#forgetUpTo(this.#doneIndex());
     while ((this.#appends.at(-1)?.lastIndex ?? 0) >= first.index) {
       this.#sizeBytes -= this.#appends.pop()?.sizeBytes ?? 0;
     }
@@ -23,14 +36,12 @@ export class UnappliedBytes {
 
   /** A snapshot has replaced the log, also the entries beyond its index. */
   clear(): void {
-    this.after(Number.MAX_SAFE_INTEGER);
+    this.#forgetUpTo(Number.MAX_SAFE_INTEGER);
   }
 
-  /** Forgets the appends up to an applied entry, and returns the size of the rest. */
-  after(appliedIndex: number): number {
-    while ((this.#appends[0]?.lastIndex ?? Number.POSITIVE_INFINITY) <= appliedIndex) {
+  #forgetUpTo(index: number): void {
+    while ((this.#appends[0]?.lastIndex ?? Number.POSITIVE_INFINITY) <= index) {
       this.#sizeBytes -= this.#appends.shift()?.sizeBytes ?? 0;
     }
-    return this.#sizeBytes;
   }
 }

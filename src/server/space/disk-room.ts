@@ -53,14 +53,15 @@ export class DiskRoom implements AppendRoom {
     this.#dependencies = dependencies;
   }
 
-  /** One at a time. The log ends at `lastIndex`. */
-  async measure(lastIndex: number): Promise<void> {
+  /** One at a time. The log ends at `lastIndex`, and is in the WAL up to `durableIndex`. */
+  async measure(lastIndex: number, durableIndex: number): Promise<void> {
     const { disk, backend, wal, storeDirectory, walDirectory } = this.#dependencies;
     const { consistentIndex, unflushedBytes, space } = backend;
     if (this.#recentBytes > 0) this.#promises.push({ lastIndex, sizeBytes: this.#recentBytes });
     this.#recentBytes = 0;
     // This comes before the measurement, so that no entry is missing from both. A new leader may have shortened the log.
-    const isPending = (index: number): boolean => Math.min(index, lastIndex) > consistentIndex;
+    const doneIndex = Math.min(consistentIndex, durableIndex);
+    const isPending = (index: number): boolean => Math.min(index, lastIndex) > doneIndex;
     this.#promises = this.#promises.filter((each) => isPending(each.lastIndex));
     [this.#storeSpace, this.#walSpace] = await Promise.all([
       spaceIn(disk, storeDirectory),

@@ -63,6 +63,7 @@ export class SpaceMonitor {
       appliedIndex: backend.consistentIndex,
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
+      isSlow: service.cause === 'slow',
       refusesPuts: this.#standing.isAlarmOverdue,
       asksToWait: this.#standing.asksToWait && !service.isOut,
     };
@@ -89,7 +90,7 @@ export class SpaceMonitor {
   #startCheck(): void {
     const { scope, room, driver } = this.#dependencies;
     if (this.#check !== undefined) return;
-    this.#check = room.measure(driver.lastIndex).then(() => {
+    this.#check = room.measure(driver.lastIndex, driver.durable.index).then(() => {
       this.#check = undefined;
       if (!scope.isClosed) this.#act(this.#measure());
     });
@@ -114,7 +115,7 @@ export class SpaceMonitor {
       lastIndex: driver.lastIndex,
       isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
       nowMs: this.#dependencies.scope.nowMs(),
-      hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning'),
+      hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning', 'full'),
       ...owner.quorum(),
     };
   }
@@ -126,13 +127,14 @@ export class SpaceMonitor {
     this.#standing = standing;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
     if (wasFull && !this.isFull) logger.info('the disk has room for puts again');
-    service.set(rules.STATES[standing.state].phase);
+    service.set(rules.STATES[standing.state].phase, 'full');
     room.followerWork = rules.followerWork(standing, now);
     room.quorumBytes = driver.isLeader ? rules.underWayBytes(standing, now) : Infinity;
     const isShort = room.leftFor('put') <= 0 || now.wantedBytes > 0 || this.isFull;
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;
-    if (isShort || isAnyTight || owner.hasAlarm()) others.ask();
+    const isAnyOut = service.isOut || others.all.some((other) => other.isOutOfService);
+    if (isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();
     if (rules.raisesAlarm(standing, now)) owner.spaceExceeded();
     else if (driver.isLeader && isShort && room.quorumBytes > 0)
       owner.handOver(rules.successors(standing, now));

@@ -2,6 +2,7 @@
 import { invariant } from '../../base/invariant.js';
 import type { RoomReport } from '../../peer/index.js';
 import { LEAVES_FREE_BYTES, type Work } from '../../storage/space-budget.js';
+import { LEAVING_MS } from '../service-state.js';
 
 /** Times are counted in checks, because a pause of the process says nothing about freeing. */
 export const CHECK_MS = 50;
@@ -9,8 +10,6 @@ export const CHECK_MS = 50;
 export const FULL_AFTER_MS = 1500;
 /** How long freeing or the alarm may take. A call that has waited so long can be answered before it times out. */
 export const PATIENCE_MS = 2 * FULL_AFTER_MS;
-/** Within this time clients hear that the member leaves, and their last calls end. */
-export const LEAVING_MS = 1000;
 
 /** Each state, with what the member reports of its disk, and whether it serves clients. */
 export const STATES = {
@@ -82,8 +81,10 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const leaves = isInService(last.state) && !isInService(state);
   invariant(!leaves || isBehind, 'only a member that lacks committed entries leaves service');
   invariant(role !== 'leader' || isInService(state), 'a leader is in service');
-  // One that is out of service counts as full, also to itself, so that it returns if it is needed.
-  const areFull = now.others.map((other) => other.state === 'full' || other.isOutOfService);
+  // One that is out of service for lack of room counts as full, also to itself, so that it returns if it is needed.
+  const areFull = now.others.map(
+    (other) => other.state === 'full' || (other.isOutOfService && !other.isSlow),
+  );
   if (role !== 'learner') areFull.push(!takesPuts(state));
   const withRoom = areFull.filter((isFull) => !isFull).length;
   const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;

@@ -51,6 +51,13 @@ export interface BackendDependencies {
   readonly onExported?: (seconds: number) => void;
 }
 
+/** How far the write-ahead log is durable. */
+export interface FollowedLog {
+  readonly index: number;
+  /** Rejects if it never will. */
+  reaches(index: number): Promise<void>;
+}
+
 /** See index.ts for an example. */
 export class Backend {
   /** A file for the owner's index of the key bucket, which comes and goes with the store's content. */
@@ -65,6 +72,7 @@ export class Backend {
   readonly #dependencies: BackendDependencies;
   #defragmentsUnderWay = 0;
   #store: OpenStore;
+  #log: FollowedLog | undefined;
   #replacing: Promise<void> | undefined;
   readonly #prefixed = new PrefixedKeys();
   #failure: BackendFailedError | undefined;
@@ -116,7 +124,19 @@ export class Backend {
       logger: this.#logger,
       onFailure: (cause) => this.#fail(cause),
       onBatchWritten: this.#dependencies.onBatchWritten,
+      untilLogged: (index) =>
+        this.#log === undefined || index <= this.#log.index
+          ? undefined
+          : this.#log.reaches(index).catch((error: unknown) => this.abandonEntry(error)),
     });
+  }
+
+  /**
+   * From now on, the records of an entry are written only when this log has the entry. Commits, checkpoints, purges and
+   * frozen states come after those writes, so no file of the store is ever ahead of the log.
+   */
+  follow(log: FollowedLog): void {
+    this.#log = log;
   }
 
   /**
@@ -231,7 +251,7 @@ export class Backend {
   }
 
   /**
-   * An entry could not be applied completely. Its writes are discarded, and the store refuses all reads and
+   * An entry could not be applied completely, or logged. Its writes are discarded, and the store refuses all reads and
    * writes. The next start applies the entry again.
    */
   abandonEntry(cause: unknown): void {
@@ -246,6 +266,11 @@ export class Backend {
   /** Number of bytes that are not in LevelDB yet. */
   get unflushedBytes(): number {
     return this.#store.queue.unflushedBytes;
+  }
+
+  /** Their share of the limit. */
+  get unflushedShare(): number {
+    return this.#store.queue.unflushedShare;
   }
 
   /** Whether writes outside of entries must wait for {@link whenNotFull}, and then check again. */
@@ -328,12 +353,7 @@ export class Backend {
   async *scan(bucket: BucketName, range: ScanRange = {}): AsyncGenerator<[Buffer, Buffer][]> {
     // If the store is being replaced, wait and read the new one.
     await this.#replacing;
-    const view = await this.#store.views.create(new Map([[bucket, range]]));
-    try {
-      yield* view.scan(bucket, range);
-    } finally {
-      await view.close();
-    }
+    yield* this.#store.views.scan(bucket, range);
   }
 
   /**

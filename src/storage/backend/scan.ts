@@ -14,6 +14,8 @@ export interface ScanRange {
    * end of the range.
    */
   readonly isChecked?: boolean;
+  /** For the key bucket: do not wait for a flush. Records that were deleted since the last one may be included. */
+  readonly isUrgent?: boolean;
 }
 
 /**
@@ -21,7 +23,7 @@ export interface ScanRange {
  * 168,000 records/s with the default of 16 KiB, 330,000 with 1,000 records or 1 MiB. Larger batches are
  * slightly faster but block the event loop for more than 3 ms.
  */
-const BATCH_PAIRS = 1000;
+export const BATCH_PAIRS = 1000;
 export const BATCH_BYTES = 1 << 20;
 
 /** The last log entry that a snapshot contains. */

@@ -1,18 +1,19 @@
 /** Creates, tracks and closes the consistent views of one database. */
-import type { Clock } from '../../base/clock.js';
+import { type Clock, nextTurn } from '../../base/clock.js';
 import { BUCKET_NAMES, type BucketName } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { RecordCountError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import { type FrozenState, FrozenView } from './frozen-state.js';
 import { BackendView, type ScanRange, type SnapshotPosition } from './scan.js';
+import { putsAfter } from './unflushed-revisions.js';
 import type { WriteQueue } from './write-queue.js';
 
 export interface ViewsDependencies {
   readonly database: CheckedDatabase;
   /** All writes to the database go through it. */
   readonly queue: WriteQueue;
-  readonly clock: Pick<Clock, 'setTimeout'>;
+  readonly clock: Clock;
 }
 
 /** How long new views wait for the open ones to end. The time doubles whenever it was too short. */
@@ -67,6 +68,42 @@ export class Views {
         else reject(error);
       });
     });
+  }
+
+  /** See `Backend.scan`. */
+  async *scan(bucket: BucketName, range: ScanRange): AsyncGenerator<[Buffer, Buffer][]> {
+    const { queue } = this.#dependencies;
+    if (range.isUrgent && this.#held === undefined && !queue.isStopped) {
+      yield* this.#scanRevisionsNow(range);
+      return;
+    }
+    const view = await this.create(new Map([[bucket, range]]));
+    try {
+      yield* view.scan(bucket, range);
+    } finally {
+      await view.close();
+    }
+  }
+
+  /** Revisions are written in ascending order. So LevelDB has those up to its last key, and the buffers have the rest. */
+  async *#scanRevisionsNow(range: ScanRange): AsyncGenerator<[Buffer, Buffer][]> {
+    const { database, queue, clock } = this.#dependencies;
+    const lastKey = database.inner.lastKey.subarray(1);
+    const end = Buffer.concat([lastKey, Buffer.of(0xff)]);
+    const flushed = { ...range, lt: range.lt && range.lt.compare(end) < 0 ? range.lt : end };
+    const isAnyFlushed = range.gte === undefined || range.gte.compare(flushed.lt) < 0;
+    const unflushed = flushed.lt === end ? putsAfter(queue.buffers, lastKey, range) : [];
+    const view = this.#openView(new Map(isAnyFlushed ? [['key', flushed]] : []));
+    try {
+      if (isAnyFlushed) yield* view.scan('key', flushed);
+      for (const batch of unflushed) {
+        view.assertOpen();
+        if (batch.length > 0) yield batch;
+        await nextTurn(clock);
+      }
+    } finally {
+      await view.close();
+    }
   }
 
   /**

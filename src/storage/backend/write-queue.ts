@@ -48,6 +48,8 @@ export interface WriteQueueDependencies {
    * callers.
    */
   readonly onFailure: (cause: unknown) => Error;
+  /** Returns a promise if the store must not reach this entry yet. It does not reject. */
+  readonly untilLogged?: ((index: number) => Promise<void> | undefined) | undefined;
   /** Called after each batch that LevelDB has written. */
   readonly onBatchWritten?: ((seconds: number) => void) | undefined;
   /** Called after each series of flushes. */
@@ -137,6 +139,16 @@ export class WriteQueue {
   /** Size of the records that are not in LevelDB yet. */
   get unflushedBytes(): number {
     return this.#gathering.sizeBytes + (this.#inFlight?.sizeBytes ?? 0);
+  }
+
+  /** At 1 the queue is full. */
+  get unflushedShare(): number {
+    return this.unflushedBytes / this.#options.maxUnflushedBytes;
+  }
+
+  /** The buffers that may have records which LevelDB lacks, oldest first. Records only ever join them at the end. */
+  get buffers(): readonly WriteBuffer[] {
+    return this.#inFlight === undefined ? [this.#gathering] : [this.#inFlight, this.#gathering];
   }
 
   get isStopped(): boolean {
@@ -353,6 +365,9 @@ export class WriteQueue {
       this.#inFlight = buffer;
       let start = 0;
       for (const slice of buffer.slices) {
+        const { index } = slice.position;
+        const logged = index > this.#flushed.index && this.#dependencies.untilLogged?.(index);
+        if (logged) await logged;
         while (this.#pauses.size > 0) await Promise.all(this.#pauses);
         if (this.#failure !== undefined) return;
         await this.#writeSlice(buffer, start, slice);

@@ -166,10 +166,19 @@ export class Member {
 
   /** Has the apply thread do one batch. */
   processApply(): void {
-    const message = this.#applyWork.shift();
+    const [message] = this.#applyWork;
     if (message === undefined) return;
-    this.#apply(message.entries);
+    // As in the server, Raft hears only of durable entries, and a change of members waits until it is.
+    const unwritten = message.entries.filter((entry) => !this.#isWritten(entry));
+    const change = unwritten.find(({ type }) => type !== EntryType.normal);
+    this.#apply(message.entries.filter(({ index }) => index < (change?.index ?? Infinity)));
+    if (unwritten.length > 0) return;
+    this.#applyWork.shift();
     this.#deliverResponses(message);
+  }
+
+  #isWritten({ index }: Pick<Entry, 'index'>): boolean {
+    return this.#appendWork.every(({ entries }) => (entries[0]?.index ?? Infinity) > index);
   }
 
   #deliverResponses({ responses }: Message): void {
@@ -195,7 +204,7 @@ export class Member {
     const { index, digest, confState } = this.application;
     const snapshot = this.storage.snapshot();
     if (snapshot === undefined || index <= snapshot.metadata.index) return;
-    if (index > this.storage.lastIndex()) return;
+    if (index > this.storage.lastIndex() || !this.#isWritten({ index })) return;
     this.storage.createSnapshot(index, confState, encoder.encode(String(digest)));
     const to = index - keep;
     if (to >= this.storage.firstIndex()) this.storage.compact(to);

@@ -51,7 +51,15 @@ export class AppliedMember {
         proposals: {
           pendingOf: (id, entry) => {
             const { kind } = decodeInternalRequest(entry);
-            return { id, kind, entry, startMs: 0, term: 0, clientTimeoutMs: undefined, callback: () => {} };
+            return {
+              id,
+              kind,
+              entry,
+              startMs: 0,
+              term: 0,
+              clientTimeoutMs: undefined,
+              callback: () => {},
+            };
           },
           applied: (_pending, error, result) => {
             this.answers.push(error === null ? (result?.kind ?? '') : error.message);

@@ -6,12 +6,15 @@ import { RequestKind } from '../../../src/proto/internal-request.js';
 import { Publisher } from '../../../src/server/membership/publisher.js';
 import type { ProposalCallback } from '../../../src/server/replication/proposals.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { turns } from '../../support/wait.js';
+import { initialMember } from './group.js';
 
 /** A publisher of member 1, whose proposals are kept. */
 function setUp(version?: string) {
   const cluster = { version };
   const clock = new ManualClock();
   const proposals: { form: string; callback: ProposalCallback }[] = [];
+  const reads: ((error: Error | null) => void)[] = [];
   const keepAs =
     (form: string) =>
     (kind: RequestKind, _body: unknown, _requester: unknown, callback: ProposalCallback) => {
@@ -24,6 +27,7 @@ function setUp(version?: string) {
       scope: clock.scope,
       logger: silentLogger,
       cluster,
+      reads: { wait: (callback) => reads.push(callback) },
       proposals: {
         submit: keepAs('current'),
         submitInBothForms: keepAs('both'),
@@ -32,7 +36,14 @@ function setUp(version?: string) {
       },
     },
   );
-  return { publisher, cluster, clock, proposals, forms: () => proposals.map(({ form }) => form) };
+  return {
+    publisher,
+    cluster,
+    clock,
+    proposals,
+    reads,
+    forms: () => proposals.map(({ form }) => form),
+  };
 }
 
 test('the legacy form is left out only if no member can be older than 3.5', () => {
@@ -69,4 +80,20 @@ test('a member that has stopped proposes nothing', () => {
   clock.advance(1000);
   publisher.start();
   assert.equal(proposals.length, 1);
+});
+
+test('a member that finds itself in a snapshot is ready only once it has caught up', async () => {
+  const { publisher, clock, reads } = setUp();
+  let isReady = false;
+  void publisher.published.then(() => {
+    isReady = true;
+  });
+  publisher.found({ ...initialMember(1n), name: 'm1', clientUrls: ['http://m1:2'] });
+  reads[0]?.(new EtcdError('Timeout'));
+  clock.advance(500);
+  await turns();
+  assert.equal(isReady, false);
+  reads[1]?.(null);
+  await turns();
+  assert.equal(isReady, true);
 });

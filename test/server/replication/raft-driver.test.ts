@@ -86,7 +86,7 @@ async function createDriver(
       pauseAppends: (from, isPaused) => (isPaused ? paused.add(from) : paused.delete(from)),
     },
     reads: { readStates() {} },
-    owner: { applied() {}, install, roleChanged() {}, failed },
+    owner: { applied() {}, reported() {}, install, roleChanged() {}, failed },
   });
   cleanup.after(async () => {
     await driver.stop();
@@ -163,7 +163,7 @@ test('an append is in flight until its commit, or the end of the leadership', as
   await until(() => driver.isLeader);
   assert.equal(driver.isAppendInFlight, false);
   driver.propose([Buffer.from('a')]);
-  await until(() => driver.durableIndex === 3);
+  await until(() => driver.durable.index === 3);
   assert.equal(driver.isAppendInFlight, true);
   answer(MessageType.appendResponse, 3);
   assert.equal(driver.isAppendInFlight, false);
@@ -324,6 +324,6 @@ test('a follower without disk space falls behind, and continues at a tick', asyn
   assert.deepEqual([driver.lastIndex, driver.committedIndex], [2, 2]);
   room.isFree = true;
   driver.advanceTicks(1);
-  await until(() => driver.durableIndex === 4);
+  await until(() => driver.durable.index === 4);
   assert.deepEqual(room.taken, [2, 3, 4]);
 });

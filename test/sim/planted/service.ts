@@ -1,10 +1,26 @@
-/** Bugs of members whose disks are full. */
+/** Bugs of members whose disks are full or slow, and of those who have lost their leader. */
+import { RequestKind } from '../../../src/proto/internal-request.js';
+import { Proposals } from '../../../src/server/replication/proposals.js';
 import { ServiceState } from '../../../src/server/service-state.js';
 import { DiskRoom } from '../../../src/server/space/disk-room.js';
+import { Backend } from '../../../src/storage/backend/index.js';
 import type { Bias } from '../scenario.js';
+import { AHEAD_OF_DISKS, CUTS } from '../themes.js';
 import { instead, type PlantedBug } from './plant.js';
 
 const { takeRefusal } = DiskRoom.prototype;
+const { submit, termApplied } = Proposals.prototype;
+
+export const STORE_IS_AHEAD = instead(Backend.prototype, 'follow', { value() {} });
+
+/** It does not wait until its name is published. */
+export const SERVES_AT_ONCE = instead(Proposals.prototype, 'submit', {
+  value(this: Proposals, ...request: Parameters<typeof submit>) {
+    const [kind, , , callback] = request;
+    if (kind === RequestKind.clusterMemberAttrSet) callback(null, undefined);
+    submit.apply(this, request);
+  },
+});
 
 const FULL_DISKS: Bias = {
   members: 3,
@@ -26,5 +42,15 @@ export const SERVICE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member that has caught up stays out of service': {
     plant: instead(ServiceState.prototype, 'hasCaughtUp', { value: () => false }),
     bias: FULL_DISKS,
+  },
+  'the store is written ahead of the WAL': { plant: STORE_IS_AHEAD, bias: AHEAD_OF_DISKS },
+  'a member serves before it has caught up': { plant: SERVES_AT_ONCE, bias: AHEAD_OF_DISKS },
+  'a write is repeated before its term is over': {
+    plant: instead(Proposals.prototype, 'termApplied', {
+      value(this: Proposals, term: number) {
+        termApplied.call(this, term + 1);
+      },
+    }),
+    bias: { ...CUTS, writers: 8, server: { ...CUTS.server, stampsProposals: true } },
   },
 };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { ProposalDroppedError } from '../../../src/raft/index.js';
-import { LogMonitor } from '../../../src/server/replication/log-monitor.js';
+import { DiskMonitor } from '../../../src/server/replication/disk-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { initialMember } from '../membership/group.js';
 
@@ -23,7 +23,8 @@ function createMember(others: readonly [number, number] = [5, 5]) {
   };
   const note = (call: string): void => void state.calls.push(call);
   const metrics = { logHungMs: 0, storeHungMs: 0 };
-  const monitor = new LogMonitor(
+  const backend = { writingSinceMs: undefined as number | undefined };
+  const monitor = new DiskMonitor(
     { memberId: SELF, tickMs: 100, electionTicks: 10 },
     {
       clock,
@@ -35,6 +36,8 @@ function createMember(others: readonly [number, number] = [5, 5]) {
       },
       lessor: { hold: () => note('hold leases'), resume: () => note('leases go on') },
       metrics,
+      backend,
+      backlog: { tick() {} },
       cluster: { votingMembers: () => [1n, 2n, 3n].map(initialMember) },
       driver: {
         get isLeader() {
@@ -70,7 +73,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
   const beginWrite = (): void => {
     state.writingSinceMs = clock.nowMs();
   };
-  return { clock, state, metrics, calls, beginWrite };
+  return { clock, state, backend, metrics, calls, beginWrite };
 }
 
 describe('a log whose write hangs', () => {
@@ -89,18 +92,21 @@ describe('a log whose write hangs', () => {
     assert.deepEqual(calls(), []);
     state.writingSinceMs = undefined;
     clock.advance(100);
-    assert.deepEqual(calls(), ['leases go on', 'may campaign']);
+    assert.deepEqual(calls(), ['may campaign', 'leases go on']);
     assert.equal(metrics.logHungMs, 0);
   });
 
-  it('has it step down if nobody takes over', () => {
+  it('has it ask the next member if nobody takes over, while the others still commit', () => {
     const { clock, state, calls, beginWrite } = createMember([8, 8]);
     Object.assign(state, { lastIndex: 8, committedIndex: 8 });
     beginWrite();
-    clock.advance(2000);
+    clock.advance(6000);
     assert.deepEqual(calls().slice(2), ['hand over to 2']);
+    clock.advance(10_000);
+    assert.deepEqual(calls(), ['propose']);
+    state.committedIndex = 9;
     clock.advance(100);
-    assert.deepEqual(calls(), ['step down']);
+    assert.deepEqual(calls(), ['hand over to 3']);
   });
 
   it('has it step down at once if the other of two members can go on with the witness', () => {
@@ -139,5 +145,38 @@ describe('a log whose write hangs', () => {
     clock.holdUp(30_000);
     clock.advance(0);
     assert.deepEqual(calls(), []);
+  });
+});
+
+describe('a store whose write hangs', () => {
+  it('has a leader offer the leadership to each of the others in turn', () => {
+    const { clock, backend, metrics, calls } = createMember([2, 3]);
+    const after = (delayMs: number): string[] => {
+      clock.advance(delayMs);
+      return calls();
+    };
+    backend.writingSinceMs = clock.nowMs();
+    assert.deepEqual(after(5000), []);
+    assert.deepEqual(after(100), ['may not campaign', 'hand over to 3']);
+    assert.equal(metrics.storeHungMs, 5100);
+    assert.deepEqual(after(5000), ['hand over to 2']);
+    backend.writingSinceMs = undefined;
+    assert.deepEqual(after(100), ['may campaign']);
+    assert.equal(metrics.storeHungMs, 0);
+  });
+
+  it('is not seen in slow writes, and its end allows no campaign while the log hangs', () => {
+    const { clock, state, backend, calls, beginWrite } = createMember();
+    state.isLeader = false;
+    for (let write = 0; write < 3; write++) {
+      backend.writingSinceMs = clock.nowMs();
+      clock.advance(4000);
+    }
+    assert.deepEqual(calls(), []);
+    beginWrite();
+    clock.advance(2000);
+    backend.writingSinceMs = undefined;
+    clock.advance(100);
+    assert.deepEqual(calls(), ['may not campaign', 'hold leases']);
   });
 });

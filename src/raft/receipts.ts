@@ -1,0 +1,27 @@
+import type { RaftCore } from './core.js';
+import { type Progress, ProgressState } from './tracker/progress.js';
+import type { Message } from './types.js';
+
+/**
+ * A follower whose disk hangs acknowledges nothing, so its leader would soon stop sending to it. Its heartbeat
+ * responses therefore have a *receipt*: how far its log in memory matches the leader's. A crash can take that back,
+ * so it decides only what is sent next, and never what is committed.
+ */
+
+/** For the field `commit` of a heartbeat response, which etcd and kvorum up to 0.4.0 neither set nor read. */
+export function receiptOf({ options, matchedIndex }: RaftCore): number {
+  return options.appliesAhead ? matchedIndex : 0;
+}
+
+export function handleReceipt(
+  core: RaftCore,
+  progress: Progress,
+  { commit: index }: Message,
+): void {
+  if (!core.options.appliesAhead || index > core.log.lastIndex()) return;
+  progress.received = index;
+  if (progress.state === ProgressState.replicate) progress.inflights.receivedUpTo(index);
+  else if (progress.state === ProgressState.probe && index > 0 && index >= progress.next - 1) {
+    progress.becomeReplicate();
+  }
+}
