@@ -5,7 +5,7 @@ import { Property } from './support/model/properties.js';
 import { search } from './support/model/search.js';
 import type { Bounds, Bug } from './support/model/state.js';
 
-/** The model of the three departures from etcd's Raft. docs/internals-raft.md explains them. */
+/** The model of the departures from etcd's Raft. docs/internals-raft.md explains them. */
 
 const THREE = { voters: 'ABC', entries: 1 };
 
@@ -29,7 +29,22 @@ const BOUNDS = {
     instantDisks: 'B',
     etcd: 'A',
   },
-  'an etcd': { ...THREE, crashes: 'ABC', etcd: 'C' },
+  'a disk that hangs': {
+    ...THREE,
+    candidates: ['B'],
+    instantDisks: 'AB',
+    hungDisk: 'C',
+    receipts: 'C',
+  },
+  receipts: { ...THREE, crashes: 'ABC', hungDisk: 'C', receipts: 'BC' },
+  'a change ahead of the disk': {
+    ...THREE,
+    change: 'AB',
+    entries: 2,
+    crashes: 'A',
+    instantDisks: 'C',
+  },
+  'an etcd': { ...THREE, crashes: 'ABC', etcd: 'B' },
   'a learner that is promoted': { voters: 'AB', change: 'ABC', entries: 2 },
   'a fourth voter': { ...THREE, change: 'ABCD', entries: 2 },
   'five voters': { ...THREE, voters: 'ABCDE', crashes: 'ABC' },
@@ -88,6 +103,11 @@ const BUGS: readonly [Bug, keyof typeof BOUNDS, Property][] = [
     Property.forcedStart,
   ],
   ['leave an announced commit out of heartbeats', 'crashes', Property.commits],
+  ['leave out the commit for all that was announced', 'a disk that hangs', Property.hungCommits],
+  ['reject only after the sync', 'a disk that hangs', Property.hungCatchesUp],
+  ['count a receipt as an acknowledgement', 'receipts', Property.durability],
+  ["put a receipt into the heartbeat's commit index", 'receipts', Property.agreement],
+  ['send nothing after a complete receipt', 'receipts', Property.hungCatchesUp],
 ];
 
 describe('the properties hold in every state', () => {

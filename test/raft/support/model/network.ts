@@ -30,9 +30,11 @@ export function versionsOf(message: Message): Message[] {
   return [...appends, { ...message, type: 'heartbeat', index: 0, log: '' }];
 }
 
-/** Versions of the leader's newest append, and requests for one. That append is always in the inbox. */
-export const isImplied = ({ type }: Message): boolean =>
-  type === 'commit' || type === 'rejection' || type === 'heartbeatResponse';
+/** Versions of the leader's newest append, and mere requests for one. That append is always in the inbox. */
+export function isImplied({ type, index }: Message): boolean {
+  if (type === 'heartbeat' || type === 'heartbeatResponse') return index === 0;
+  return type === 'commit' || type === 'rejection';
+}
 
 /** Whether a message can still have an effect. Dropping the others saves states. */
 export function matters(
@@ -42,6 +44,8 @@ export function matters(
 ): boolean {
   if (type === 'ack')
     return to.role === 'leader' && term === to.term && index > Math.max(to.match[from], to.commit);
+  if (type === 'heartbeatResponse')
+    return to.role === 'leader' && term === to.term && index > to.received[from];
   if (type === 'grant') return to.role === 'candidate' && term === to.term;
   if (type === 'vote' && term <= to.votedIn) return false;
   if (crashes?.includes(to.id)) return term >= to.disk.term;

@@ -112,6 +112,7 @@ export class Places {
     yield ['syncs', (step) => step.sync()];
     yield ['applies the change', (step) => step.apply()];
     yield ['campaigns', (step) => step.campaign()];
+    if (this.#bounds.receipts) yield ['sends heartbeats', (step) => step.beat()];
     for (const to of IDS) yield [`announces to ${to}`, (step) => step.announce(to)];
     for (const message of inbox.flatMap(versionsOf)) {
       yield [`gets ${nameOf(message)}`, (step) => step.receive(message)];

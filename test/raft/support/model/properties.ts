@@ -1,5 +1,6 @@
+import { keptByForcedStart } from './disk.js';
 import { questionIndex } from './reads.js';
-import { keptByForcedStart, Step } from './rules.js';
+import { Step } from './rules.js';
 import {
   type Bounds,
   changeIn,
@@ -25,6 +26,8 @@ export const Property = {
   acknowledgements: 'one round of heartbeats replaces all lost acknowledgements',
   commits: 'two rounds of heartbeats bring the commit index to all',
   noWaiting: 'all commit without a heartbeat if nothing is lost',
+  hungCatchesUp: 'a follower whose disk hangs catches up in two rounds of heartbeats',
+  hungCommits: 'a follower whose disk hangs commits without a heartbeat',
 } as const;
 export type Property = (typeof Property)[keyof typeof Property];
 
@@ -64,7 +67,16 @@ export function brokenProgress(members: readonly Member[], bounds: Bounds): Prop
   const term = Math.max(...members.map((member) => member.term));
   const leader = members.find((member) => member.role === 'leader' && member.term === term);
   if (leader === undefined || !votersOf(leader, bounds).includes(leader.id)) return undefined;
-  const { id, log } = leader;
+  return (
+    brokenWithSoundDisks(leader, members, bounds) ?? brokenWithHungDisk(leader, members, bounds)
+  );
+}
+
+function brokenWithSoundDisks(
+  { id, log }: Member,
+  members: readonly Member[],
+  bounds: Bounds,
+): Property | undefined {
   const calm = new CalmCluster(members, bounds);
 
   calm.settleAfter(id, (step) => step.beat());
@@ -74,19 +86,43 @@ export function brokenProgress(members: readonly Member[], bounds: Bounds): Prop
   calm.settleAfter(id, (step) => step.beat());
   if (!calm.haveAllCommitted(log.length)) return Property.commits;
 
-  calm.settleAfter(id, (step) => {
-    step.append(entryOf(term));
-    step.sync();
-    for (const to of IDS) step.announce(to);
-  });
+  calm.settleAfter(id, writeAndAnnounce);
   return calm.haveAllCommitted(log.length + 1) ? undefined : Property.noWaiting;
 }
 
-/** Every message arrives once and in order, and every write is synced at once. */
+function brokenWithHungDisk(
+  leader: Member,
+  members: readonly Member[],
+  bounds: Bounds,
+): Property | undefined {
+  const { id, log } = leader;
+  const { hungDisk } = bounds;
+  if (hungDisk === undefined || hungDisk === id) return undefined;
+  const sound = IDS.filter((each) => each !== hungDisk);
+  if (!isQuorum(votersOf(leader, bounds), sound)) return undefined;
+  const calm = new CalmCluster(members, bounds, hungDisk);
+
+  calm.settleAfter(id, (step) => step.beat());
+  calm.settleAfter(id, (step) => step.beat());
+  if (!calm.haveAllCommitted(log.length)) return Property.hungCatchesUp;
+
+  calm.settleAfter(id, writeAndAnnounce);
+  return calm.haveAllCommitted(log.length + 1) ? undefined : Property.hungCommits;
+}
+
+function writeAndAnnounce(leader: Step): void {
+  leader.append(entryOf(leader.me.term));
+  leader.sync();
+  for (const to of IDS) leader.announce(to);
+}
+
+/** Every message arrives once and in order, and every write is synced at once, except on a hung disk. */
 class CalmCluster {
   readonly #steps: readonly Step[];
+  readonly #hungDisk: Id | undefined;
 
-  constructor(members: readonly Member[], bounds: Bounds) {
+  constructor(members: readonly Member[], bounds: Bounds, hungDisk?: Id) {
+    this.#hungDisk = hungDisk;
     this.#steps = members.map((member) => new Step(member, bounds));
   }
 
@@ -104,7 +140,7 @@ class CalmCluster {
     for (const message of network) {
       const step = this.#stepOf(message.to);
       step.receive(message);
-      step.sync();
+      if (message.to !== this.#hungDisk) step.sync();
       network.push(...step.sent.splice(0));
     }
   }

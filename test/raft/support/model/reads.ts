@@ -1,4 +1,4 @@
-import { durableIndex } from './rules.js';
+import { durableIndex } from './disk.js';
 import {
   type Bounds,
   changeIn,

@@ -1,3 +1,4 @@
+import { durableIndex, isSynced } from './disk.js';
 import {
   type Bounds,
   changeIn,
@@ -42,7 +43,7 @@ export class Step {
     else if (me.role !== 'leader') return;
     else if (type === 'ack') this.#hearAck(from, index);
     else if (type === 'rejection') this.#sendAppend('append', from);
-    else if (me.match[from] < me.log.length) this.#sendAppend('commit', from);
+    else this.#hearReceipt(from, index);
   }
 
   // Disk and application.
@@ -69,6 +70,7 @@ export class Step {
     me.hasAppliedChange &&= this.#isChangeCommitted();
   }
 
+  /** The code also waits until the change is durable here. No property needs that, so the model allows both. */
   apply({ me } = this): void {
     if (me.hasAppliedChange || !this.#isChangeCommitted()) return;
     me.hasAppliedChange = true;
@@ -139,9 +141,12 @@ export class Step {
   }
 
   beat({ me } = this): void {
+    if (me.role !== 'leader') return;
     const omits = this.#bounds.bug === 'leave an announced commit out of heartbeats';
+    const trustsReceipts = this.#bounds.bug === "put a receipt into the heartbeat's commit index";
     for (const to of this.#others()) {
-      const commit = Math.min(me.match[to], me.commit);
+      const match = Math.max(me.match[to], trustsReceipts ? me.received[to] : 0);
+      const commit = Math.min(match, me.commit);
       this.#send('heartbeat', to, omits && me.announced[to] >= commit ? 0 : commit);
     }
   }
@@ -167,12 +172,26 @@ export class Step {
     this.#commitWithQuorum();
   }
 
+  /** A crash may have made the receipt untrue. The follower then rejects the empty append. */
+  #hearReceipt(from: Id, index: number, { me } = this): void {
+    const { bug } = this.#bounds;
+    if (index > me.received[from]) me.received = { ...me.received, [from]: index };
+    if (bug === 'count a receipt as an acknowledgement') this.#hearAck(from, index);
+    const known = bug === 'send nothing after a complete receipt' ? me.received : me.match;
+    if (known[from] < me.log.length) this.#sendAppend('commit', from);
+  }
+
   #commitWithQuorum({ me } = this): void {
     const hasQuorum = (index: number) => this.#isQuorum(IDS.filter((id) => me.match[id] >= index));
     const index = upTo(me.log.length).findLast(hasQuorum) ?? 0;
     if (index <= me.commit || termAt(me.log, index) !== me.term) return;
     me.commit = index;
-    for (const to of this.#others()) if (me.announced[to] < index) this.#sendAppend('commit', to);
+    for (const to of this.#others()) if (!this.#commitsByItself(to)) this.#sendAppend('commit', to);
+  }
+
+  #commitsByItself(id: Id, { me } = this): boolean {
+    const isHasty = this.#bounds.bug === 'leave out the commit for all that was announced';
+    return me.announced[id] >= me.commit && (me.match[id] >= me.commit || isHasty);
   }
 
   #sendAppend(type: 'append' | 'commit', to: Id): void {
@@ -188,27 +207,34 @@ export class Step {
     if (type === 'heartbeat') {
       me.commit = Math.max(me.commit, index);
       if (this.#bounds.bug !== 'stay silent after a heartbeat') me.acknowledgedIndex = 0;
-      this.#send('heartbeatResponse', from);
+      this.#send('heartbeatResponse', from, me.receivedIndex);
     } else if (log.length < me.commit) this.#acknowledge(from, me.commit);
-    else if (type === 'commit' && !me.log.startsWith(log)) this.#send('rejection', from);
+    else if (type === 'commit' && !me.log.startsWith(log)) this.#reject(from);
     else this.#acceptAppend(message);
+  }
+
+  #reject(to: Id, { me } = this): void {
+    if (isSynced(me) || this.#bounds.bug !== 'reject only after the sync')
+      this.#send('rejection', to);
   }
 
   #acceptAppend({ type, from, index, log }: Message, { me } = this): void {
     if (!me.log.startsWith(log)) me.log = log;
+    if (this.#bounds.receipts?.includes(me.id))
+      me.receivedIndex = Math.max(me.receivedIndex, log.length);
     const commits = index > me.commit;
     if (commits) me.commit = index;
     if (!isEtcd(me.id, this.#bounds)) {
-      const repeats = type === 'commit' && log.length === me.acknowledgedIndex;
-      if (commits && (repeats || this.#bounds.bug === 'stay silent at any append that commits'))
-        return;
+      // The code is silent only if the append brings a new commit index. Silence at all of them is the hardest case.
+      if (type === 'commit' && log.length > 0 && log.length === me.acknowledgedIndex) return;
+      if (commits && this.#bounds.bug === 'stay silent at any append that commits') return;
       me.acknowledgedIndex = log.length;
     }
     this.#acknowledge(from, log.length);
   }
 
   #acknowledge(to: Id, index: number, { me } = this): void {
-    if (me.disk.log === me.log && me.disk.term === me.term) this.#send('ack', to, index);
+    if (isSynced(me)) this.#send('ack', to, index);
     else me.ackAfterSync = Math.max(me.ackAfterSync, index);
   }
 
@@ -256,21 +282,4 @@ export class Step {
   #send(type: Message['type'], to: Id, index = 0, log: Log = ''): void {
     this.sent.push({ type, from: this.me.id, to, term: this.me.term, index, log });
   }
-}
-
-/** How much of its log a member has on disk. */
-export function durableIndex({ log, disk }: Member): number {
-  let index = 0;
-  while (index < log.length && log[index] === disk.log[index]) index++;
-  return index;
-}
-
-/** What `--force-new-cluster` keeps, if a crash has lost as much of the commit index as it can. */
-export function keptByForcedStart({ id, disk: { log } }: Member, bounds: Bounds): Log {
-  const { bug, change } = bounds;
-  if (bug === 'force a start at the commit index') return '';
-  if (changeIn(log) === 0 || change?.includes(id)) return log;
-  return bug === 'force a start at the commit index if removed'
-    ? ''
-    : log.slice(0, changeIn(log) - 1);
 }

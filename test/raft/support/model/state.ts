@@ -25,6 +25,10 @@ export interface Bounds {
   readonly crashes?: Ids;
   /** Whose writes are synced at once. All other disks take any time. */
   readonly instantDisks?: Ids;
+  /** Whose disk never syncs again, in one more check of progress. */
+  readonly hungDisk?: Id;
+  /** Whose receipts are modelled, and with them the commit index of each heartbeat. */
+  readonly receipts?: Ids;
   /** A crash may keep the entries of a write and lose its term. */
   readonly tornWrites?: boolean;
   /** Who has none of the departures. */
@@ -55,7 +59,12 @@ export type Bug =
   | 'keep an announcement across terms'
   | 'force a start at the commit index'
   | 'force a start at the commit index if removed'
-  | 'leave an announced commit out of heartbeats';
+  | 'leave an announced commit out of heartbeats'
+  | 'leave out the commit for all that was announced'
+  | 'reject only after the sync'
+  | 'count a receipt as an acknowledgement'
+  | "put a receipt into the heartbeat's commit index"
+  | 'send nothing after a complete receipt';
 
 export interface Member {
   readonly id: Id;
@@ -73,12 +82,15 @@ export interface Member {
   acknowledgedIndex: number;
   announcedIndex: number;
   syncedIndex: number;
+  /** How far the log in memory is known to match the leader's. */
+  receivedIndex: number;
   /** The acknowledgement that waits for the disk. */
   ackAfterSync: number;
 
-  /** As the leader. The names are those of `Progress`. */
+  /** As the leader. The first two names are those of `Progress`; `received` has the followers' receipts. */
   match: Readonly<Record<Id, number>>;
   announced: Readonly<Record<Id, number>>;
+  received: Readonly<Record<Id, number>>;
 }
 
 export interface Message {
@@ -96,7 +108,7 @@ export interface Message {
   readonly from: Id;
   readonly to: Id;
   readonly term: number;
-  /** What is acknowledged or announced; in the leader's other messages, its commit index. */
+  /** What is acknowledged, announced or received; in the leader's other messages, its commit index. */
   readonly index: number;
   readonly log: Log;
 }
@@ -107,9 +119,11 @@ export const VOLATILE = {
   acknowledgedIndex: 0,
   announcedIndex: 0,
   syncedIndex: 0,
+  receivedIndex: 0,
   ackAfterSync: 0,
   match: { A: 0, B: 0, C: 0 },
   announced: { A: 0, B: 0, C: 0 },
+  received: { A: 0, B: 0, C: 0 },
 } as const;
 
 export function initialMember(id: Id): Member {
