@@ -16,7 +16,7 @@ const BOUNDS = {
   'a lost leader': { leaders: TWO_TERMS, entries: 2, requests: 4, snapshots: true },
   'two lost leaders': { leaders: THREE_TERMS, entries: 1, requests: 4, snapshots: true },
   'an etcd in between': { leaders: ETCD_BETWEEN, entries: 1, requests: 4 },
-  'a slow disk': { leaders: TWO_TERMS, entries: 2, ...DISK },
+  'a slow disk': { leaders: TWO_TERMS, entries: 2, snapshots: true, ...DISK },
   'entries that are replaced twice': { leaders: THREE_TERMS, entries: 1, ...DISK },
   'everything together': { leaders: TWO_TERMS, entries: 1, requests: 2, snapshots: true, ...DISK },
 } satisfies Record<string, Bounds>;
@@ -28,7 +28,7 @@ const LONG_BOUNDS: Record<string, Bounds> = {
     requests: 5,
     snapshots: true,
   },
-  'a slow disk and snapshots': { leaders: TWO_TERMS, entries: 3, snapshots: true, ...DISK },
+  'a slow disk and longer logs': { leaders: TWO_TERMS, entries: 3, snapshots: true, ...DISK },
   'longer logs that are replaced twice': { leaders: THREE_TERMS, entries: 2, ...DISK },
 };
 
@@ -50,6 +50,7 @@ const BUGS: readonly [Bug, keyof typeof BOUNDS, Property][] = [
   ['keep the durable index when entries are replaced', 'a slow disk', Property.store],
   ['count a write whose entries were replaced', 'a slow disk', Property.store],
   ['serve right after a start', 'a slow disk', Property.monotony],
+  ['serve after a snapshot', 'a slow disk', Property.monotony],
   ['serve once the WAL is applied', 'a slow disk', Property.monotony],
   ['serve once an entry beyond the WAL is applied', 'a slow disk', Property.monotony],
 ];

@@ -172,7 +172,10 @@ export class Step {
     this.#commitWithQuorum();
   }
 
-  /** A crash may have made the receipt untrue. The follower then rejects the empty append. */
+  /**
+   * The code keeps the last receipt for its flow control. Here the highest counts, which a crash is most likely to
+   * have made untrue. The follower then rejects the empty append.
+   */
   #hearReceipt(from: Id, index: number, { me } = this): void {
     const { bug } = this.#bounds;
     if (index > me.received[from]) me.received = { ...me.received, [from]: index };
@@ -207,7 +210,7 @@ export class Step {
     if (type === 'heartbeat') {
       me.commit = Math.max(me.commit, index);
       if (this.#bounds.bug !== 'stay silent after a heartbeat') me.acknowledgedIndex = 0;
-      this.#send('heartbeatResponse', from, me.receivedIndex);
+      this.#send('heartbeatResponse', from, me.matchedIndex);
     } else if (log.length < me.commit) this.#acknowledge(from, me.commit);
     else if (type === 'commit' && !me.log.startsWith(log)) this.#reject(from);
     else this.#acceptAppend(message);
@@ -220,8 +223,6 @@ export class Step {
 
   #acceptAppend({ type, from, index, log }: Message, { me } = this): void {
     if (!me.log.startsWith(log)) me.log = log;
-    if (this.#bounds.receipts?.includes(me.id))
-      me.receivedIndex = Math.max(me.receivedIndex, log.length);
     const commits = index > me.commit;
     if (commits) me.commit = index;
     if (!isEtcd(me.id, this.#bounds)) {
@@ -234,6 +235,7 @@ export class Step {
   }
 
   #acknowledge(to: Id, index: number, { me } = this): void {
+    if (this.#bounds.receipts?.includes(me.id)) me.matchedIndex = Math.max(me.matchedIndex, index);
     if (isSynced(me)) this.#send('ack', to, index);
     else me.ackAfterSync = Math.max(me.ackAfterSync, index);
   }

@@ -83,11 +83,11 @@ export interface Member {
   announcedIndex: number;
   syncedIndex: number;
   /** How far the log in memory is known to match the leader's. */
-  receivedIndex: number;
+  matchedIndex: number;
   /** The acknowledgement that waits for the disk. */
   ackAfterSync: number;
 
-  /** As the leader. The first two names are those of `Progress`; `received` has the followers' receipts. */
+  /** As the leader. The names are those of `Progress`. */
   match: Readonly<Record<Id, number>>;
   announced: Readonly<Record<Id, number>>;
   received: Readonly<Record<Id, number>>;
@@ -119,7 +119,7 @@ export const VOLATILE = {
   acknowledgedIndex: 0,
   announcedIndex: 0,
   syncedIndex: 0,
-  receivedIndex: 0,
+  matchedIndex: 0,
   ackAfterSync: 0,
   match: { A: 0, B: 0, C: 0 },
   announced: { A: 0, B: 0, C: 0 },

@@ -63,6 +63,7 @@ export class MemberStep {
     if (this.#bounds.slowDisk) me.store = log;
     if (this.#bounds.bug === 'repeat after a snapshot') this.#repeatBefore(termAt(log));
     else me.stamp = NO_STAMP;
+    if (this.#bounds.bug === 'serve after a snapshot') me.servesFrom = 0;
     this.#serve();
   }
 

@@ -42,6 +42,7 @@ export type Bug =
   | 'keep the durable index when entries are replaced'
   | 'count a write whose entries were replaced'
   | 'serve right after a start'
+  | 'serve after a snapshot'
   | 'serve once the WAL is applied'
   | 'serve once an entry beyond the WAL is applied';
 
