@@ -177,8 +177,8 @@ tests:
             exp_annotations:
               summary: The disk of the log hangs.
               description: >-
-                A write to the WAL of a has not come back for 17 s. Until it does, the member takes
-                nothing in.
+                A write to the WAL of a has not come back for 17 s. Until it does, the member does
+                not count for the quorum.
       - eval_time: 3m
         alertname: etcdLogDiskHangs
         exp_alerts: []
