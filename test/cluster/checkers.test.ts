@@ -221,6 +221,32 @@ test('revisions: a write that was applied twice is rejected', () => {
   assert.throws(() => script.check(), /b=9 was put more than once/);
 });
 
+test('revisions: an acknowledged write that was applied twice is rejected, whichever answer came', () => {
+  for (const unheard of [0, 1]) {
+    const script = new Script();
+    const request = { writes: [{ key: 'a', value: '1' }] };
+    script.run(request);
+    script.run(request);
+    script.operations.splice(unheard, 1);
+    script.run({ writes: [{ key: 'a', value: '2' }] });
+    assert.throws(() => script.check(), /a=1 was put more than once/);
+  }
+});
+
+test('revisions: a swap that was applied twice, and failed the second time, is rejected', () => {
+  const script = new Script();
+  const request = {
+    compares: [{ key: 'a', value: undefined }],
+    writes: [{ key: 'a', value: '1' }],
+  };
+  script.run(request);
+  script.run(request);
+  script.operations.shift();
+  const revisions = new Revisions();
+  revisions.append(script.events);
+  assert.throws(() => checkRevisions(revisions, script.operations), /in spite of its answer/);
+});
+
 test('revisions: a lost update is rejected', () => {
   const script = spoiled(3, () => ({ succeeded: true, revision: 3, read: new Map() }));
   assert.throws(() => script.check());
