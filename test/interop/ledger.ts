@@ -13,7 +13,7 @@ const PAUSE_AFTER_ERROR_MS = 50;
 const OPEN_OUTCOMES: ReadonlySet<number> = new Set([1, 2, 4, 8, 13, 14]);
 const READ_BACK_PERCENT = 50;
 
-const isOpenOutcome = (error: unknown): boolean =>
+export const isOpenOutcome = (error: unknown): boolean =>
   error instanceof GrpcError && OPEN_OUTCOMES.has(error.code);
 
 /** What the writers need of a member. */
@@ -38,6 +38,8 @@ export class Ledger {
   private readonly dice: Dice;
   /** What each key must hold; a set of several where the outcome of the last write is open. */
   private readonly expected = new Map<string, ReadonlySet<string | undefined>>();
+  /** How many puts of each key were sent since its last acknowledged deletion. A higher version is a put applied twice. */
+  private readonly putCounts = new Map<string, number>();
   private readonly writers: Promise<void>[];
   /** While set, no further requests are made. */
   isPaused = false;
@@ -81,6 +83,13 @@ export class Ledger {
       stored.delete(key);
     }
     assert.equal(stored.size, 0, `${member.name} holds keys that nobody wrote`);
+    for (const { key, version } of kvs) {
+      const puts = this.putCounts.get(key.toString()) ?? 0;
+      assert.ok(
+        version <= puts,
+        `${member.name} has applied ${puts} puts of ${key} ${version} times`,
+      );
+    }
   }
 
   private async write(writer: number): Promise<void> {
@@ -104,8 +113,10 @@ export class Ledger {
     const before = this.expected.get(key) ?? new Set([undefined]);
     if (before.size > 1) return;
     const value = isOld && this.dice.chance(40) ? undefined : `${member.name}-${count}`;
+    if (value !== undefined) this.putCounts.set(key, (this.putCounts.get(key) ?? 0) + 1);
     try {
       const revision = await send(member, key, value);
+      if (value === undefined) this.putCounts.delete(key);
       this.expected.set(key, new Set([value]));
       // A deletion of nothing is no event.
       if (value === undefined && before.has(undefined)) return;

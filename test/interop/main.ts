@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { CleanupList } from '../support/cleanup.js';
 import { etcdVersion, programAt, serverUnderTest } from '../support/programs.js';
 import { Report } from './report.js';
-import { bootstrapTogether, goDown, join, refuse, replaceAll } from './scenarios.js';
+import { bootstrapTogether, goDown, join, loseLeaders, refuse, replaceAll } from './scenarios.js';
 import { shareUsers } from './users.js';
 
 const { values } = parseArgs({
@@ -109,6 +109,11 @@ for (const [initialProgram, secondProgram] of [
   scenarios.push([
     `${initialProgram.label}, ${secondProgram.label} and ${initialProgram.label} bootstrap together`,
     (cleanup) => bootstrapTogether(cleanup, report, { ...together, initialFlags: shortLog }),
+  ]);
+  scenarios.push([
+    `${initialProgram.label}, ${secondProgram.label} and ${initialProgram.label} lose their leaders`,
+    // A write that waits across a snapshot is not proposed again, so the log is long.
+    (cleanup) => loseLeaders(cleanup, report, { ...together, initialFlags: longLog, own }),
   ]);
   scenarios.push([
     `${initialProgram.label}, ${secondProgram.label} and ${initialProgram.label} share their users`,

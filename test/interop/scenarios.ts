@@ -7,6 +7,7 @@ import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import type { Cleanup } from '../support/cleanup.js';
 import type { Program } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
+import { LostLeaders } from './lost-leaders.js';
 import { Proof, type ProofOptions } from './proof.js';
 import type { Report } from './report.js';
 import { findUsers, storeUsers } from './users.js';
@@ -134,6 +135,34 @@ export async function bootstrapTogether(
     await proof.useAll(member);
   }
   await proof.finish();
+}
+
+export interface LoseLeadersOptions extends ProofOptions {
+  /** Which of the two programs is kvorum. */
+  readonly own: Program;
+}
+
+/** A leader of each program is killed, restarted and silenced while clients write at all members. */
+export async function loseLeaders(
+  cleanup: Cleanup,
+  report: Report,
+  options: LoseLeadersOptions,
+): Promise<void> {
+  const proof = await Proof.start(cleanup, report, options);
+  const { members } = proof.cluster;
+  const leaders = new LostLeaders(members, ({ program }) => program === options.own);
+  for (const leader of members.slice(0, 2)) {
+    for (const loss of ['killed', 'restarted', 'silenced'] as const) {
+      await proof.lead(leader);
+      await report.step(
+        `${leader.name} (${leader.program.label}) is ${loss} as leader`,
+        () => leaders.lose(leader, loss),
+        (counts) => counts,
+      );
+    }
+  }
+  await proof.finish();
+  await report.step('no write was applied twice, on no member', () => leaders.verify());
 }
 
 export interface GoDownOptions extends ProofOptions {
