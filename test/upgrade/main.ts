@@ -1,9 +1,9 @@
 /**
- * Rolling upgrades of three members, from 0.3.0, early 0.3.0 and etcd, under writers that check every acknowledged
- * write. It builds both commits from git history, which CI does not have. docs/testing.md lists what it needs.
+ * Rolling upgrades of three members, from 0.4.0, 0.3.0, early 0.3.0 and etcd, under writers that check every acknowledged
+ * write. It builds the commits from git history, which CI does not have. docs/testing.md lists what it needs.
  *
  *   npm run test:upgrade
- *   npm run test:upgrade -- --from <origin>         only from cf445dfd, 0a10b94b or etcd; may be repeated
+ *   npm run test:upgrade -- --from <origin>         only from a1384cf1, cf445dfd, 0a10b94b or etcd; may be repeated
  *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
  *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
  */
@@ -17,6 +17,7 @@ import { parseArgs } from 'node:util';
 import { KVORUM_VERSION } from '../../src/base/version.js';
 import { Cluster, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Ledger } from '../interop/ledger.js';
+import { type Loss, LostLeaders } from '../interop/lost-leaders.js';
 import { peerHash } from '../interop/peer-hash.js';
 import { etcdReleases } from '../recovery/migration/support.js';
 import { CleanupList } from '../support/cleanup.js';
@@ -34,6 +35,7 @@ import { PATIENCE_MS, waitUntil } from '../support/wait.js';
 
 /** By commit. "Versions" in docs/compatibility.md says what each lacks. */
 const PREDECESSORS = new Map([
+  ['a1384cf1', { name: 'kvorum 0.4.0', hasTimelineIds: true }],
   ['cf445dfd', { name: 'kvorum 0.3.0', hasTimelineIds: true }],
   ['0a10b94b', { name: 'early kvorum 0.3.0', hasTimelineIds: false }],
 ]);
@@ -163,6 +165,21 @@ class Machine {
     assert.notEqual(status?.signal, 'SIGKILL', `${this.name} did not stop`);
   }
 
+  async kill(): Promise<void> {
+    this.isServing = false;
+    await this.#runs.at(-1)?.kill();
+  }
+
+  pause(): void {
+    this.isServing = false;
+    this.#runs.at(-1)?.signal('SIGSTOP');
+  }
+
+  resume(): void {
+    this.#runs.at(-1)?.signal('SIGCONT');
+    this.isServing = true;
+  }
+
   async end(): Promise<void> {
     this.client.close();
     await this.#runs.at(-1)?.kill();
@@ -200,12 +217,14 @@ class Deployment {
   readonly #test: TestContext;
   readonly #directory: string;
   readonly #ledger: Ledger;
+  readonly #lostLeaders: LostLeaders<Machine>;
 
   private constructor(t: TestContext, directory: string, machines: Deployment['voters']) {
     this.voters = machines;
     this.#test = t;
     this.#directory = directory;
     this.#ledger = new Ledger(this, new Dice(seed), WRITERS);
+    this.#lostLeaders = new LostLeaders(machines, ({ release }) => release === CURRENT);
   }
 
   /** Starts a cluster of `release`, and runs `scenario` on it. If that fails, it prints the members' logs. */
@@ -280,6 +299,18 @@ class Deployment {
       return false;
     });
     await this.progress();
+  }
+
+  /** Makes `machine` the leader, and takes it away under writes at all members. After a kill, it runs `release`. */
+  async loseLeader(machine: Machine, loss: Loss, release = machine.release): Promise<void> {
+    await this.lead(machine);
+    const versions = this.voters.map((each) => each.release.name).join(', ');
+    const counts = await this.#lostLeaders.lose(machine, loss, () => {
+      machine.release = release;
+    });
+    this.#test.diagnostic(
+      `${versions}: ${machine.name} is ${loss} and runs ${release.name}; ${counts}`,
+    );
   }
 
   /** Pauses the writers until the restore, saves a snapshot, and then writes what the restore must undo. */
@@ -436,6 +467,7 @@ class Deployment {
     assert.equal(this.#serving.filter(({ release }) => release === CURRENT).length, 3);
     await this.progress();
     await this.verify();
+    await this.#lostLeaders.verify();
     const timeline = await this.commonTimeline(this.voters);
     for (const { name, client, clientUrl } of this.voters) {
       await client.put(`through/${name}`, 'served');
@@ -570,6 +602,38 @@ async function rollBack(deployment: Deployment): Promise<void> {
   assert.equal((await deployment.finish()).id, timeline.id);
 }
 
+/** With one upgraded member and with two, an old and a new leader are lost. */
+async function loseLeadersOnTheWay(deployment: Deployment): Promise<void> {
+  const [first, second, third] = deployment.voters;
+  for (const upgraded of [first, second]) {
+    await deployment.install(CURRENT, upgraded);
+    for (const leader of [upgraded, third]) {
+      await deployment.loseLeader(leader, 'killed');
+      await deployment.loseLeader(leader, 'silenced');
+    }
+  }
+  await deployment.install(CURRENT, third);
+  await deployment.loseLeader(third, 'silenced');
+  await deployment.finish();
+}
+
+/**
+ * Each step of an upgrade, and of the way back, kills the leader and starts the other version in its place at once.
+ * The others must not take the new process for the version that they knew at this address.
+ */
+async function swapLeaders(deployment: Deployment): Promise<void> {
+  const [first, second, third] = deployment.voters;
+  const old = first.release;
+  for (const machine of [first, second]) await deployment.loseLeader(machine, 'restarted', CURRENT);
+  for (const machine of [second, first]) {
+    await deployment.loseLeader(machine, 'restarted', old);
+    await deployment.loseLeader(machine, 'silenced');
+  }
+  await deployment.verify();
+  await deployment.install(CURRENT, first, second, third);
+  await deployment.finish();
+}
+
 /** Returns the directory of its programs. */
 function build(commit: string): string {
   const directory = temporaryDirectory({ after });
@@ -616,4 +680,6 @@ for (const release of options.from.flatMap((origin) => releasesOf(origin, option
   add('a member sleeps through the upgrade, and gets a snapshot', sleepThroughUpgrade, true);
   // etcd starts in place only until kvorum has truncated the WAL.
   add('a member is rolled back, leads, and is upgraded again', rollBack, !release.isEtcd);
+  add('old and new leaders are lost under writes', loseLeadersOnTheWay);
+  add('killed leaders come back at once as the other version, under writes', swapLeaders);
 }
