@@ -58,6 +58,7 @@ export const MEASURES = {
   restartResidentMegabytes: { title: 'memory held after the restart, MB', better: 'lower' },
   failoverMedianMs: { title: 'to the next acknowledged write, median, ms', better: 'lower' },
   failoverWorstMs: { title: 'to the next acknowledged write, worst, ms', better: 'lower' },
+  failedCalls: { title: 'failed calls at the other members', better: 'lower' },
   wallSeconds: { title: 'wall time, s', better: 'lower' },
   peakOverIdleMegabytes: { title: 'peak memory over idle, MB', better: 'lower' },
   peakAnonymousOverIdleMegabytes: {

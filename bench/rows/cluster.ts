@@ -2,6 +2,7 @@ import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { measureFailovers } from '../../test/cluster/support/failover.js';
 import { callOnce } from '../call.js';
 import { median } from '../measures.js';
+import { hasFailed, SteadyClient } from '../steady-client.js';
 import { measuresOf, type Row } from './row.js';
 import { warmupOf } from './shapes.js';
 
@@ -65,12 +66,27 @@ export const CLUSTER_ROWS: Row[] = [
   {
     name: 'failover',
     title: 'three members: kill -9 of the leader',
-    description: `${KILLS} times: the time from the kill to the next acknowledged write of a client that keeps trying all members with deadlines of 100 ms; default timeouts.`,
+    description: `${KILLS} times: the time from the kill to the next acknowledged write of a client that keeps trying all members with deadlines of 100 ms, and the failed calls of a client at each other member, with 30 writes and 30 reads a second and no retries; default timeouts.`,
     maxRounds: 1,
     async run(bench) {
       const { cluster } = await bench.startCluster();
-      const timesMs = await measureFailovers(cluster, bench.size(KILLS, 2));
-      return { failoverMedianMs: median(timesMs), failoverWorstMs: Math.max(...timesMs) };
+      const timesMs: number[] = [];
+      let failedCalls = 0;
+      for (let kill = 0; kill < bench.size(KILLS, 2); kill++) {
+        const others = cluster.others(await cluster.waitForLeader());
+        const clients = others.map(({ client }) => new SteadyClient(client));
+        try {
+          timesMs.push(...(await measureFailovers(cluster, 1)));
+        } finally {
+          await Promise.all(clients.map((client) => client.stop()));
+        }
+        failedCalls += clients.flatMap(({ calls }) => calls).filter(hasFailed).length;
+      }
+      return {
+        failoverMedianMs: median(timesMs),
+        failoverWorstMs: Math.max(...timesMs),
+        failedCalls,
+      };
     },
   },
 ];

@@ -140,26 +140,31 @@ export const FAILOVER: Load = {
     await setTimeout(BEFORE_KILL_MS);
     const killedAtMs = performance.now();
     await kill(leader);
-    const recoveryMs = (await nextWriteAtMs([follower, otherFollower])) - killedAtMs;
+    const { answeredAtMs, failedCalls } = await putUntilAnswered([follower, otherFollower]);
     await leader.server.start();
-    return { recoveryMs };
+    return { recoveryMs: answeredAtMs - killedAtMs, failedCalls };
   },
 };
 
-/** Sends Puts without waiting for them, since one that was forwarded to the dead leader hangs for seconds. */
-async function nextWriteAtMs(members: readonly Member[]): Promise<number> {
-  const answeredAtMs: number[] = [];
+/** Sends Puts without waiting for them, since one that was forwarded to the dead leader can hang for seconds. */
+async function putUntilAnswered(
+  members: readonly Member[],
+): Promise<{ answeredAtMs: number; failedCalls: number }> {
+  const answersMs: number[] = [];
+  const puts: Promise<unknown>[] = [];
   const timer = setInterval(() => {
     for (const member of members) {
-      put(member).then(
-        () => answeredAtMs.push(performance.now()),
-        () => {},
+      puts.push(
+        put(member).then(
+          () => answersMs.push(performance.now()),
+          () => {},
+        ),
       );
     }
   }, FAILOVER_PUT_INTERVAL_MS);
-  try {
-    return await waitUntil('a write after the kill', () => answeredAtMs[0]);
-  } finally {
-    clearInterval(timer);
-  }
+  const answeredAtMs = await waitUntil('a write after the kill', () => answersMs[0]).finally(() =>
+    clearInterval(timer),
+  );
+  await Promise.all(puts);
+  return { answeredAtMs, failedCalls: puts.length - answersMs.length };
 }

@@ -87,7 +87,7 @@ export function renderRow({ title, limitMs, columns }: DistantResult): string {
     line([
       index === 0 ? title : '',
       MEASURES[name].title,
-      name === 'cpuPerWriteMs' ? '' : formatNumber(limitMs),
+      name === 'cpuPerWriteMs' || name === 'failedCalls' ? '' : formatNumber(limitMs),
       ...figures.map((each) => formatNumber(each[name])),
       ...pairsOf(columns).map(([one, base]) =>
         formatRatio(medianRatio(one.rounds, base.rounds, name)),
