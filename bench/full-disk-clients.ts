@@ -1,8 +1,11 @@
-/** The clients of `full-disk.ts`. They know all endpoints, and record what they experience. */
+/** The clients of `full-disk.ts` and `hung-disk.ts`. They know all endpoints, and record what they experience. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { KV } from '../src/proto/generated/etcdserverpb.js';
 import type { KubernetesClient, List } from '../test/kubernetes/support/client.js';
 import type { Cleanup } from '../test/support/cleanup.js';
 import { RunningCommand, runCommand } from '../test/support/command.js';
+import type { Member } from '../test/support/member.js';
+import { callOnce } from './call.js';
 
 /** A read and a write of each subject begin at this interval, whether or not earlier ones are answered. */
 const INTERVAL_MS = 400;
@@ -11,6 +14,7 @@ const WATCH_POLL_MS = 20;
 const SILENT_MS = 5000;
 const VALUE = 'v'.repeat(2000);
 const ETCDCTL_WATCHES = 9;
+export const PROBE = { key: Buffer.from('probe'), pauseMs: 50, timeoutMs: 5000 };
 
 /** The API server has a connection to the store and a watch cache for each of these. */
 const KINDS: Readonly<Record<string, object>> = {
@@ -177,4 +181,27 @@ export class Load {
     while (!isSeen() && performance.now() < deadlineMs) await delay(WATCH_POLL_MS);
     return isSeen();
   }
+}
+
+/** The member has left, or ended, at some time between these two. Both are infinite if it has not. */
+export interface Departure {
+  readonly servedMs: number;
+  readonly refusedMs: number;
+}
+
+/** A serializable read needs neither a leader nor disk space, so only a member that has left fails it. */
+export async function departureOf(
+  { clientPort }: Pick<Member, 'clientPort'>,
+  signal: AbortSignal,
+): Promise<Departure> {
+  for (let servedMs = performance.now(); !signal.aborted; await delay(PROBE.pauseMs)) {
+    const startMs = performance.now();
+    try {
+      await callOnce(clientPort, KV.methods.range, { key: PROBE.key, serializable: true }, PROBE);
+      servedMs = startMs;
+    } catch {
+      return { servedMs, refusedMs: performance.now() };
+    }
+  }
+  return { servedMs: Infinity, refusedMs: Infinity };
 }

@@ -24,9 +24,12 @@ import { waitUntil } from '../test/support/wait.js';
 import { callOnce } from './call.js';
 import {
   type Call,
+  type Departure,
+  departureOf,
   etcdctlSubject,
   kubernetesSubjects,
   Load,
+  PROBE,
   type WatchResult,
 } from './full-disk-clients.js';
 import { runIsolated } from './surroundings/isolation.js';
@@ -46,9 +49,7 @@ const FILLING = {
 const WARM_UP_MS = 2000;
 /** Longer than a server's timeout for a request and an election together. */
 const FULL_MS = 15_000;
-const PROBE = { pauseMs: 50, timeoutMs: 5000 };
 const RETURN_TIMEOUT_MS = 30_000;
-const KEY = Buffer.from('probe');
 
 const seconds = (durationMs: number): string => `${(durationMs / 1000).toFixed(2)} s`;
 
@@ -110,31 +111,11 @@ async function fill(cleanup: Cleanup, disk: string, isSlow: boolean): Promise<vo
   });
 }
 
-/** The member has left, or ended, at some time between these two. Both are infinite if it has not. */
-interface Departure {
-  readonly servedMs: number;
-  readonly refusedMs: number;
-}
-
-/** A serializable read needs neither a leader nor disk space, so only a member that has left fails it. */
-async function departureOf({ clientPort }: Member, signal: AbortSignal): Promise<Departure> {
-  for (let servedMs = performance.now(); !signal.aborted; await delay(PROBE.pauseMs)) {
-    const startMs = performance.now();
-    try {
-      await callOnce(clientPort, KV.methods.range, { key: KEY, serializable: true }, PROBE);
-      servedMs = startMs;
-    } catch {
-      return { servedMs, refusedMs: performance.now() };
-    }
-  }
-  return { servedMs: Infinity, refusedMs: Infinity };
-}
-
 /** Starts the member if it has ended, as its supervisor would, and waits until it takes a put. */
 async function describeReturn(member: Member): Promise<string> {
   const startMs = performance.now();
   const how = member.isRunning ? 'by itself' : 'with a restart';
-  const put = () => callOnce(member.clientPort, KV.methods.put, { key: KEY }, PROBE);
+  const put = () => callOnce(member.clientPort, KV.methods.put, { key: PROBE.key }, PROBE);
   try {
     if (!member.isRunning) await member.start();
     await waitUntil('a put', () => put().catch(() => undefined), RETURN_TIMEOUT_MS);

@@ -38,9 +38,18 @@ export class SlowDisk {
     return new SlowDisk(directory, program, tracePath);
   }
 
-  imitate({ syncMs, ioMs, megabytesPerSecond }: DiskKind): void {
+  imitate({ syncMs, ioMs, megabytesPerSecond }: Omit<DiskKind, 'title'>): void {
     this.#settings = [syncMs * 1000, ioMs * 1000, megabytesPerSecond];
     this.#program.set(...this.#settings);
+  }
+
+  /** No read, write or flush ends until {@link resume}. */
+  hang(): void {
+    this.#program.set(...this.#settings, 0, 1);
+  }
+
+  resume(): void {
+    this.#program.set(...this.#settings, 0, 0);
   }
 
   /** Records the queue and the places of the files while `work` runs. Once for each disk. */

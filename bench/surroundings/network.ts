@@ -1,4 +1,7 @@
+import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import type { Cleanup } from '../../test/support/cleanup.js';
+import { runCommand } from '../../test/support/command.js';
 import { NativeProgram, runTool } from './native-program.js';
 
 const DEVICE = 'delay';
@@ -15,6 +18,30 @@ const KERNEL_SETTINGS = {
 
 function ip(line: string): void {
   runTool('ip', ...line.split(' '));
+}
+
+async function ipBatch(lines: readonly string[]): Promise<void> {
+  const stdin = `${lines.join('\n')}\n`;
+  const { exitCode, stderr } = await runCommand('ip', ['-batch', '-'], { stdin });
+  assert.equal(exitCode, 0, stderr);
+}
+
+/**
+ * Until `cleanup` ends, drops all packets from the ports that a process has now, also those that the kernel sends after its end.
+ * Use it only within `runIsolated`, and without a {@link DelayedNetwork}.
+ */
+export async function dropPacketsFrom(cleanup: Cleanup, pid: number): Promise<void> {
+  const { stdout } = await runCommand('ss', ['--tcp', '--all', '--numeric', '--processes']);
+  const sockets = stdout.split('\n').filter((line) => line.includes(`pid=${pid},`));
+  const ports = new Set(sockets.map((line) => /:(\d+) /.exec(line)?.[1]));
+  assert.ok(ports.size > 0, `ss shows no socket of process ${pid}`);
+  const drops = [...ports].map((port) => `priority 1 sport ${port} blackhole`);
+  // The rule for local addresses has to come after ours.
+  const rules = ['priority 2 lookup local', ...drops];
+  await ipBatch([...rules.map((rule) => `rule add ${rule}`), 'rule delete priority 0']);
+  cleanup.after(() =>
+    ipBatch(['rule add priority 0 lookup local', ...rules.map((rule) => `rule delete ${rule}`)]),
+  );
 }
 
 /** Routes chosen packets of the loopback network through `delay.c`. Use it only within `runIsolated`. */

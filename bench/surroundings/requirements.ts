@@ -18,6 +18,8 @@ function device(path: string): Requirement {
   return { title: `the device ${path}`, isMet: () => existsSync(path) };
 }
 
+const COMPILER = program('cc', 'gcc');
+
 export const FOR_ISOLATION: readonly Requirement[] = [
   { title: 'root', isMet: () => process.getuid?.() === 0 },
   program('unshare', 'util-linux'),
@@ -28,22 +30,27 @@ export const FOR_ISOLATION: readonly Requirement[] = [
 export const FOR_DELAY: readonly Requirement[] = [
   ...FOR_ISOLATION,
   device('/dev/net/tun'),
-  program('cc', 'gcc'),
+  COMPILER,
 ];
 
-export const FOR_ROWS: readonly Requirement[] = [
-  ...FOR_DELAY,
+export const FOR_DISKS: readonly Requirement[] = [
+  ...FOR_ISOLATION,
+  COMPILER,
   device('/dev/fuse'),
   device('/dev/loop-control'),
   program('losetup', 'mount'),
   program('mkfs.ext4', 'e2fsprogs'),
-  program('openssl', 'openssl'),
-  program('ping', 'iputils-ping'),
-  program('fio', 'fio'),
   {
     title: 'libfuse 3.12 or newer (Debian packages libfuse3-dev and pkg-config)',
     isMet: () => spawnSync('pkg-config', ['--atleast-version=3.12', 'fuse3']).status === 0,
   },
+];
+
+export const FOR_ROWS: readonly Requirement[] = [
+  ...new Set([...FOR_DELAY, ...FOR_DISKS]),
+  program('openssl', 'openssl'),
+  program('ping', 'iputils-ping'),
+  program('fio', 'fio'),
 ];
 
 /** A sentence that names all that is missing; undefined if nothing is. */

@@ -11,13 +11,18 @@
 
 // 0 switches each of them off.
 static const volatile struct settings {
-  int32_t sync_us, io_us, megabytes_per_second, is_traced;
+  int32_t sync_us, io_us, megabytes_per_second, is_traced, is_hung;
 } *settings;
 static int image, trace;
 
 static void sleep_until(int64_t due_ns) {
   struct timespec due = timespec_of(due_ns);
   if (due_ns > now_ns()) clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL);
+}
+
+static void end_operation(int64_t end_ns) {
+  sleep_until(end_ns);
+  while (settings->is_hung) usleep(10000);
 }
 
 // When a transfer that begins now ends. All share the bandwidth, but their latencies overlap.
@@ -49,7 +54,7 @@ static size_t trailing_zero_bytes(const char *bytes, size_t size_bytes) {
 
 static int end_transfer(int64_t end_ns, ssize_t result) {
   if (result < 0) return -errno;
-  sleep_until(end_ns);
+  end_operation(end_ns);
   return result;
 }
 
@@ -66,7 +71,7 @@ static int on_write(const char *path, const char *from, size_t size_bytes, off_t
 }
 
 static int on_fsync(const char *path, int data_only, struct fuse_file_info *file) {
-  sleep_until(now_ns() + (int64_t)settings->sync_us * NS_PER_US);
+  end_operation(now_ns() + (int64_t)settings->sync_us * NS_PER_US);
   return 0;
 }
 

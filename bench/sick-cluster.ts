@@ -1,0 +1,115 @@
+/** What `sick-member.ts` and `hung-disk.ts` share. Use it only within `runIsolated`. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { join, resolve } from 'node:path';
+import { Cluster } from '../test/cluster/support/cluster.js';
+import type { ClusterMember } from '../test/cluster/support/cluster-member.js';
+import { Container } from '../test/soak/container.js';
+import { type Cleanup, CleanupList } from '../test/support/cleanup.js';
+import { removeDirectory } from '../test/support/directories.js';
+import { type Program, programAt } from '../test/support/programs.js';
+import type { Call } from './full-disk-clients.js';
+import { countAppliedTwice, read, SteadyClient, write } from './steady-client.js';
+import { SlowDisk } from './surroundings/disk.js';
+
+const WARM_UP = { callersPerMember: 8, rounds: 100 };
+const HEALTHY = { syncMs: 0, ioMs: 0, megabytesPerSecond: 0 };
+
+export type Role = 'leader' | 'follower';
+
+export interface SceneOptions {
+  /** It has the `etcd` of the server to judge. */
+  readonly directory: string;
+  /** That of the sick member, before its trouble. */
+  readonly role: Role;
+  /** The memory of each member; default: no limit. */
+  readonly limitBytes?: number;
+}
+
+/** Three fresh members, each on a disk of its own, and the one of them that gets into trouble. */
+export interface Scene {
+  readonly cleanup: Cleanup;
+  readonly cluster: Cluster;
+  readonly sick: ClusterMember;
+  readonly sickDisk: SlowDisk;
+}
+
+const disks: SlowDisk[] = [];
+
+/** Runs `work` on a warm cluster. If a write was applied twice, it says so and sets the exit code. */
+export async function withScene<T>(
+  options: SceneOptions,
+  work: (scene: Scene) => Promise<T>,
+): Promise<T> {
+  const cleanup = new CleanupList();
+  try {
+    const cluster = await startCluster(cleanup, options);
+    await warmUp(cluster);
+    const sick = await (options.role === 'leader' ? cluster.waitForLeader() : cluster.follower());
+    const sickDisk = disks[cluster.members.indexOf(sick)];
+    assert.ok(sickDisk !== undefined);
+    // A process that waits for its disk cannot be killed.
+    cleanup.after(() => sickDisk.resume());
+    const result = await work({ cleanup, cluster, sick, sickDisk });
+    sickDisk.imitate(HEALTHY);
+    for (const { name, client } of cluster.others(sick)) {
+      const count = await countAppliedTwice(client);
+      if (count === 0) continue;
+      console.log(`FAILED: ${name} of ${options.directory} has applied ${count} writes twice`);
+      process.exitCode = 1;
+    }
+    return result;
+  } finally {
+    await cleanup.run();
+  }
+}
+
+export function startClient(
+  { cleanup }: Scene,
+  { client }: ClusterMember,
+  perSecond?: number,
+): SteadyClient {
+  const steady = new SteadyClient(client, perSecond);
+  cleanup.after(() => steady.stop());
+  return steady;
+}
+
+/** Says why calls have failed, on standard error. */
+export function logErrors(title: string, calls: readonly Call[]): void {
+  const errors = calls.flatMap(({ error }) => error?.replace(/ after [\d.]+s.*/, '') ?? []);
+  for (const error of new Set(errors))
+    console.error(`${title}: ${errors.filter((each) => each === error).length} × ${error}`);
+}
+
+async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cluster> {
+  while (disks.length < 3) disks.push(await SlowDisk.mount());
+  const paths = disks.map(({ directory }) => join(directory, 'data'));
+  for (const path of paths) removeDirectory(path);
+  return Cluster.start(cleanup, {
+    size: 3,
+    programs: paths.map(() => programOf(cleanup, options)),
+    memberFlags: paths.map((path) => [`--data-dir=${path}`]),
+  });
+}
+
+function programOf(cleanup: Cleanup, { directory, limitBytes }: SceneOptions): Program {
+  const { command, leadingArguments, label } = programAt(resolve(directory, 'etcd'));
+  // `Cluster` would preload its own faulty disk into a program that it knows to be Node.js.
+  const program = { command: 'env', leadingArguments: [command, ...leadingArguments], label };
+  if (limitBytes === undefined) return program;
+  const container = new Container(randomUUID(), limitBytes);
+  cleanup.after(() => container.remove());
+  return container.around(program);
+}
+
+async function warmUp({ members }: Cluster): Promise<void> {
+  const callers = members.flatMap(({ client }) =>
+    Array.from({ length: WARM_UP.callersPerMember }, async () => {
+      for (let round = 0; round < WARM_UP.rounds; round++) {
+        await write(client);
+        await read(client);
+      }
+    }),
+  );
+  await Promise.all(callers);
+}
