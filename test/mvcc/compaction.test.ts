@@ -44,6 +44,25 @@ test('a compaction keeps live values and a tombstone at its very revision', asyn
   assert.deepEqual(keptRevisions(records), ['8']);
 });
 
+test('a compaction leaves most of the buffer to clients while the disk is behind', async () => {
+  let written = () => {};
+  const isWritten = new Promise<void>((resolve) => {
+    written = resolve;
+  });
+  const records = Object.assign(new MemoryStore(), {
+    unflushedShare: 0.3,
+    whenWritten: () => isWritten,
+  });
+  const store = await openStore(records);
+  for (let count = 0; count < 50; count++) put(store, 'a', '1');
+  const compacted = store.compact(store.revision);
+  await turns(100);
+  assert.ok(keptRevisions(records).length >= 45);
+  written();
+  assert.equal(await compacted, 'finished');
+  assert.deepEqual(keptRevisions(records), ['51']);
+});
+
 test('a compaction keeps the empty record of a restore with --bump-revision, as etcd does', async () => {
   const records = new MemoryStore();
   records.put(Bucket.key, encodeMainRevision(5), Buffer.alloc(0));
