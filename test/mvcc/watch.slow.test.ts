@@ -52,6 +52,31 @@ class Recorder implements WatchSink {
   }
 }
 
+test('a compaction between two batches of one revision takes prev_kv from all of its events', async () => {
+  const records = new MemoryStore();
+  const store = await openStore(records, { cacheSizeBytes: 0 });
+  for (const value of ['old', 'new']) {
+    const transaction = store.begin();
+    for (let key = 0; key < 20; key++) transaction.put(`k${key}`, Buffer.from(value), 0n);
+    finish(store, transaction);
+  }
+  records.closeGroup();
+  const scan = records.scan.bind(records);
+  records.scan = async function* (bucket, range) {
+    records.scan = scan;
+    for await (const batch of scan(bucket, range)) {
+      yield batch;
+      if (store.compactedRevision < 3) await store.compact(3);
+    }
+  };
+  const sink = new Recorder();
+  const request = watchRequest('k', { end: 'l', startRevision: 3, prevKv: true });
+  store.openWatchStream(sink).create(request);
+  await until(() => sink.lines.length > 0);
+  const [line = ''] = sink.take();
+  assert.deepEqual([line.match(/new/g)?.length, line.match(/old/g)], [20, null]);
+});
+
 test('ids go up from 0 and skip those in use; explicit ones are honoured', async () => {
   const store = await openStore(new MemoryStore());
   const stream = store.openWatchStream(new Recorder());

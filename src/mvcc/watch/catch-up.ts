@@ -332,13 +332,12 @@ export class CatchUp {
     const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
     let next = this.pass.cursor;
     const gaps = new RevisionGaps(next);
-    // The store may open its view late, when a compaction has removed changes.
-    let hasView = false;
+    // A compaction may come before the store opens its view, or between two batches of one revision.
+    let { compactedRevision } = space;
     for await (const batch of store.scan(Bucket.key, this.rangeFrom(next))) {
-      if (!hasView && next < space.compactedRevision) return;
-      hasView = true;
+      if (!this.survivesWait(epoch, compactedRevision)) return;
       if (gaps.isIn(batch, space.compactedRevision)) await store.checkComplete?.();
-      if (this.epoch !== epoch) return;
+      if (!this.survivesWait(epoch, compactedRevision)) return;
       for (const [key, record] of batch) {
         const main = mainOfRevisionKey(key);
         if (this.pass.isTurnOver(this.pace.part)) {
@@ -353,8 +352,9 @@ export class CatchUp {
         space.records.budget.earn(2 * record.length);
         this.pass.feed(main, codeOfRevisionKey(key), record);
       }
+      compactedRevision = space.compactedRevision;
     }
-    if (!hasView && next < space.compactedRevision) return;
+    if (!this.survivesWait(epoch, compactedRevision)) return;
     if (gaps.isAtEnd(end, space.compactedRevision)) await store.checkComplete?.();
     if (this.epoch === epoch) this.finishTurn(end);
   }
@@ -365,6 +365,11 @@ export class CatchUp {
     const { compactedRevision } = space;
     this.pass.renewTurn();
     await this.nextTurn();
+    return this.survivesWait(epoch, compactedRevision);
+  }
+
+  /** Call it after a wait, with the compacted revision from before. Ends a pass that a compaction has overtaken. */
+  private survivesWait(epoch: number, compactedRevision: number): boolean {
     if (this.epoch !== epoch) return false;
     if (!this.isOvertaken(compactedRevision)) return true;
     this.startAgain();
