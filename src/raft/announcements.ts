@@ -28,7 +28,10 @@ export function noteProposal(core: RaftCore, proposal: Message): void {
 
 /** Call it at each tick of the heartbeat. */
 export function noteBeat(core: RaftCore): void {
-  for (const progress of core.tracker.ordered) progress.lags = progress.match < core.commitAtBeat;
+  for (const progress of core.tracker.ordered) {
+    progress.lags = progress.isSilent || progress.match < core.commitAtBeat;
+    progress.isSilent = true;
+  }
   core.commitAtBeat = core.log.committed;
 }
 

@@ -127,6 +127,7 @@ function admitConfChanges(core: RaftCore, proposed: readonly Entry[]): readonly 
 
 function heardFrom({ witness }: RaftCore, progress: Progress): void {
   progress.recentActive = true;
+  progress.isSilent = false;
   if (witness?.partner === progress.id) witness.hasHeard = true;
 }
 

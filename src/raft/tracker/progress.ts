@@ -41,8 +41,10 @@ export class Progress {
   announced = 0;
   /** Its last proposal or heartbeat response has shown that it understands announcements. */
   knowsAnnouncements = false;
-  /** At the last heartbeat, it had not acknowledged what was committed at the one before. */
+  /** At the last heartbeat, it had been silent since the one before, or lacked what was committed then. */
   lags = false;
+  /** It has sent no response since the last heartbeat. */
+  isSilent = false;
   /** The follower's last receipt, see `receipts.ts`. Unlike `match`, it may be lost again. */
   received = 0;
   readonly inflights: Inflights;
@@ -68,6 +70,7 @@ export class Progress {
     copy.knowsAnnouncements = this.knowsAnnouncements;
     copy.received = this.received;
     copy.lags = this.lags;
+    copy.isSilent = this.isSilent;
     copy.#sentCommit = this.#sentCommit;
     return copy;
   }
