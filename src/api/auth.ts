@@ -27,7 +27,7 @@ import {
 } from '../proto/generated/etcdserverpb.js';
 import { type Requester, RequestKind } from '../proto/internal-request.js';
 import type { KvorumServer, ProposalCallback } from '../server/index.js';
-import type { AccessLevel, CallContext, RpcMethod } from '../transport/index.js';
+import type { AccessLevel, Responder, RpcMethod } from '../transport/index.js';
 import { AUTH_RECORD_BYTES, type AuthAmount, type AuthLimits } from './limits/replicated.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
@@ -82,7 +82,7 @@ export function authMethods(
         if (kind === RequestKind.authRoleAdd) checkLength(AuthRoleAddRequest.decode(bytes).name);
         const caller = server.callers.of(context);
         const done = reserving(limits, addedBy(server.auth, kind, bytes), reply);
-        change(server, headers, kind, bytes, { caller, context }, done);
+        change(server, headers, kind, bytes, { caller, responder: reply.responder }, done);
       }),
     ),
     ...passwordMethods(server, headers, limits),
@@ -123,14 +123,14 @@ function change(
   headers: ResponseHeaders,
   kind: RequestKind,
   body: Buffer,
-  { caller, context }: { readonly caller: Requester; readonly context: CallContext },
+  { caller, responder }: { readonly caller: Requester; readonly responder: Responder },
   reply: Reply,
 ): void {
   const applied: ProposalCallback = (error, result) => {
     if (result === undefined) reply(error);
     else reply(null, AuthEnableResponse.encode({ header: headers.message(result.revision) }));
   };
-  server.propose(kind, body, caller, applied, context.timeoutMs);
+  server.propose(kind, body, caller, applied, responder);
 }
 
 /** This member hashes passwords before it proposes them, so the log and other members never see one. */
@@ -160,7 +160,14 @@ function passwordMethods(
           : server.logins.passwordFields(request.password);
       fields.then((secret) => {
         const body = AuthUserAddRequest.encode({ ...request, ...secret });
-        change(server, headers, RequestKind.authUserAdd, body, { caller, context }, done);
+        change(
+          server,
+          headers,
+          RequestKind.authUserAdd,
+          body,
+          { caller, responder: reply.responder },
+          done,
+        );
       }, done);
     }),
     unary(methods.userChangePassword.path, 'admin', (bytes, reply, context) => {
@@ -180,7 +187,7 @@ function passwordMethods(
           headers,
           RequestKind.authUserChangePassword,
           body,
-          { caller, context },
+          { caller, responder: reply.responder },
           done,
         );
       }, done);

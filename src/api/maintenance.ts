@@ -27,7 +27,7 @@ import type { CallContext, RpcMethod, UnaryMethod } from '../transport/index.js'
 import { defragmentMethod } from './defragment.js';
 import type { ServingState } from './health.js';
 import type { ResponseHeaders } from './response-header.js';
-import { type Reply, unary } from './rpc.js';
+import { type CallReply, type Reply, unary } from './rpc.js';
 import { snapshotMethod } from './snapshot.js';
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
@@ -105,7 +105,7 @@ function handleAlarm(
   server: KvorumServer,
   headers: ResponseHeaders,
   bytes: Buffer,
-  reply: Reply,
+  reply: CallReply,
   context: CallContext,
 ): void {
   const request = AlarmRequest.decode(bytes);
@@ -130,7 +130,7 @@ function handleAlarm(
     }));
     reply(null, AlarmResponse.encode({ header: headers.message(result.revision), alarms }));
   };
-  server.propose(RequestKind.alarm, bytes, caller, applied, context.timeoutMs);
+  server.propose(RequestKind.alarm, bytes, caller, applied, reply.responder);
 }
 
 /** An alarm in protobuf's text format, which omits zero fields. */

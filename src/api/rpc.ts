@@ -53,6 +53,8 @@ export function toStreamError(error: unknown): RpcError {
 
 /** Responds to a unary call with a response or with any error, which is converted to a status. */
 export type Reply = (error: unknown, response?: Message) => void;
+/** The one that a handler is given. Its responder knows whether the client still waits. */
+export type CallReply = Reply & { readonly responder: Responder };
 
 /**
  * A unary method whose handler may throw or reply with any error. `server.callers.of(context)` identifies the
@@ -61,14 +63,14 @@ export type Reply = (error: unknown, response?: Message) => void;
 export function unary(
   path: string,
   accessLevel: AccessLevel,
-  handle: (request: Buffer, reply: Reply, context: CallContext) => void,
+  handle: (request: Buffer, reply: CallReply, context: CallContext) => void,
 ): UnaryMethod {
   return directUnary(path, accessLevel, (request, responder, context) => {
     const reply: Reply = (error, response) => {
       if (error === null) responder.respond(null, response ?? Buffer.alloc(0));
       else refuse(responder, error);
     };
-    handle(request, reply, context);
+    handle(request, Object.assign(reply, { responder }), context);
   });
 }
 

@@ -65,6 +65,9 @@ export class AuditLog {
       handle(request, context, responder) {
         const user = log.#user(context);
         method.handle(request, context, {
+          get isOver(): boolean {
+            return responder.isOver === true;
+          },
           respond(error, response = NO_BYTES) {
             const caller = log.#caller(context, user);
             log.#note(method.path, request, caller, error, response);

@@ -35,7 +35,7 @@ import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import { unlessDiskHangs } from './replication/disk-monitor.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
-import type { ProposalCallback } from './replication/proposals.js';
+import type { ClientCall, ProposalCallback } from './replication/proposals.js';
 import { type AutoCompactor, createAutoCompactor } from './services/auto-compaction/index.js';
 import {
   CorruptionChecker,
@@ -475,14 +475,14 @@ export class KvorumServer {
   /**
    * Replicates and applies a client's request; `body` is its encoded form. Every member checks the
    * requester's permissions when it applies the request. The callback gets an EtcdError if the request was
-   * refused or its result is unknown. A request that is lost with a leader is repeated, unless its client's time is up.
+   * refused or its result is unknown. A request that is lost with a leader is repeated, unless its call is over.
    */
   propose(
     kind: RequestKind,
     body: Uint8Array,
     requester: Requester,
     callback: ProposalCallback,
-    clientTimeoutMs?: number,
+    call?: ClientCall,
   ): void {
     // An unauthenticated caller could otherwise fill the log with requests that all members refuse.
     const isRefused = requester === NOBODY && this.auth.isEnabled;
@@ -492,7 +492,7 @@ export class KvorumServer {
     }
     const isReadByAll = supports(this.cluster.version, 'unusualEncodings') === true;
     const request = isReadByAll ? body : canonicalRequest(kind, body);
-    this.raft.proposals.submit(kind, request, requester, callback, clientTimeoutMs);
+    this.raft.proposals.submit(kind, request, requester, callback, call);
   }
 
   /** Calls back when this member has applied every write that was acknowledged before the call. */
@@ -540,7 +540,7 @@ export class KvorumServer {
     this.#stop(error).catch(() => {});
   }
 
-  /** Stops the member: no more writes are acknowledged, and all acknowledged ones are on disk. */
+  /** Stops the member: no more writes are acknowledged. Unless its disk hangs, all acknowledged ones are on it. */
   stop(): Promise<void> {
     return this.#stop(undefined);
   }

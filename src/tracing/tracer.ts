@@ -158,6 +158,9 @@ export class Tracer {
       this.#dependencies.spans.add({ ...common, ...outer, name, attributes });
     };
     return {
+      get isOver(): boolean {
+        return responder.isOver === true;
+      },
       respond(error: RpcError | null, response?: Message): void {
         ended(error);
         responder.respond(error, response);

@@ -175,6 +175,9 @@ function unaryHandler(method: UnaryMethod, maxReceiveBytes: number, contextOf: C
     }
     try {
       method.handle(call.request, contextOf(call), {
+        get isOver(): boolean {
+          return call.cancelled;
+        },
         respond(error, response = Buffer.alloc(0)) {
           if (error !== null) answer(statusOf(error));
           else if (Buffer.isBuffer(response)) answer(null, response);

@@ -182,7 +182,7 @@ trap(
 trap(
   'a write whose client has given up is not repeated',
   {
-    'the deadline is forgotten': instead(Proposals.prototype, 'submit', {
+    'its call is forgotten': instead(Proposals.prototype, 'submit', {
       value(this: Proposals, ...[kind, body, requester, callback]: Parameters<typeof submit>) {
         submit.call(this, kind, body, requester, callback);
       },

@@ -5,6 +5,7 @@ import {
   type ClientIdentity,
   fetchBytes,
   type Message,
+  type Responder,
 } from '../../src/transport/handler.js';
 import type { Method } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
@@ -42,10 +43,15 @@ export class SimClient {
     { timeoutMs = 5000 }: { readonly timeoutMs?: number } = {},
   ): Promise<Response> {
     const bytes = method.request.encode(request);
-    const context = { metadata: () => undefined, client: this.#identity, timeoutMs };
+    const context = { metadata: () => undefined, client: this.#identity };
     return new Promise((resolve, reject) => {
       const { process, service } = this.#machine;
+      const responder: Responder & { isOver: boolean } = {
+        isOver: false,
+        respond: (...answer) => respond(...answer),
+      };
       const fail = (code: number, text: string): void => {
+        responder.isOver = true;
         forget();
         reject(new GrpcError(code, text));
       };
@@ -90,7 +96,7 @@ export class SimClient {
           }
         });
       };
-      process.later(WAY_MS, () => found.handle(bytes, context, { respond }));
+      process.later(WAY_MS, () => found.handle(bytes, context, responder));
     });
   }
 

@@ -145,7 +145,7 @@ class KvHandlers {
       if (result?.kind !== 'put') refuse(responder, failureOf(error));
       else responder.respond(null, putResponse(this.#headers, result));
     };
-    server.propose(RequestKind.put, bytes, server.callers.of(context), applied, context.timeoutMs);
+    server.propose(RequestKind.put, bytes, server.callers.of(context), applied, responder);
   }
 
   deleteRange(bytes: Buffer, responder: Responder, context: CallContext): void {
@@ -160,13 +160,7 @@ class KvHandlers {
       if (result?.kind !== 'deleteRange') refuse(responder, failureOf(error));
       else answer(responder, this.#headers, result, deleteRangeResponse);
     };
-    server.propose(
-      RequestKind.deleteRange,
-      bytes,
-      server.callers.of(context),
-      applied,
-      context.timeoutMs,
-    );
+    server.propose(RequestKind.deleteRange, bytes, server.callers.of(context), applied, responder);
   }
 
   txn(bytes: Buffer, responder: Responder, context: CallContext): void {
@@ -229,7 +223,7 @@ class KvHandlers {
       if (result?.kind !== 'txn') refuse(responder, failureOf(error));
       else answer(responder, this.#headers, result, txnResponse);
     };
-    server.propose(RequestKind.txn, bytes, server.callers.of(context), applied, context.timeoutMs);
+    server.propose(RequestKind.txn, bytes, server.callers.of(context), applied, responder);
   }
 
   #readOnlyTxn(request: TxnRequest, responder: Responder, context: CallContext): void {
@@ -273,13 +267,7 @@ class KvHandlers {
         (failure: unknown) => refuse(responder, failure),
       );
     };
-    server.propose(
-      RequestKind.compaction,
-      bytes,
-      server.callers.of(context),
-      applied,
-      context.timeoutMs,
-    );
+    server.propose(RequestKind.compaction, bytes, server.callers.of(context), applied, responder);
   }
 
   /**

@@ -18,7 +18,7 @@ import type { LeaseRequests, LeaseTime } from '../../server/leases/index.js';
 import type { CallContext, RpcMethod } from '../../transport/index.js';
 import type { LeaseLimit } from '../limits/replicated.js';
 import type { ResponseHeaders } from '../response-header.js';
-import { type Reply, unary } from '../rpc.js';
+import { type CallReply, type Reply, unary } from '../rpc.js';
 import { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveCall, type Renewals } from './lease-keep-alive.js';
 
@@ -115,7 +115,7 @@ function handleGrant(
   headers: ResponseHeaders,
   limit: LeaseLimit,
   bytes: Buffer,
-  reply: Reply,
+  reply: CallReply,
   context: CallContext,
 ): void {
   const request = LeaseGrantRequest.decode(bytes);
@@ -143,14 +143,14 @@ function handleGrant(
     const header = headers.message(revision);
     reply(null, LeaseGrantResponse.encode({ header, id, ttl: ttlSeconds }));
   };
-  server.propose(RequestKind.leaseGrant, body, caller, applied, context.timeoutMs);
+  server.propose(RequestKind.leaseGrant, body, caller, applied, reply.responder);
 }
 
 function handleRevoke(
   server: KvorumServer,
   headers: ResponseHeaders,
   bytes: Buffer,
-  reply: Reply,
+  reply: CallReply,
   context: CallContext,
 ): void {
   // Decode the request first, so that no malformed request enters the log.
@@ -164,7 +164,7 @@ function handleRevoke(
     bytes,
     server.callers.of(context),
     applied,
-    context.timeoutMs,
+    reply.responder,
   );
 }
 

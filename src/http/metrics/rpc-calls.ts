@@ -304,6 +304,10 @@ class CountedUnary implements Responder {
     this.requestBytes = requestBytes;
   }
 
+  get isOver(): boolean {
+    return this.responder.isOver === true;
+  }
+
   respond(error: RpcError | null, response?: Message): void {
     const responseBytes = response === undefined ? 0 : response.length;
     this.#owner.answered(this, error, responseBytes);

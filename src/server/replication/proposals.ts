@@ -84,8 +84,12 @@ export interface PendingRequest {
   entry: Uint8Array;
   /** The only term in which it can be in the log. 0 if it is not sent, is applied, or if that is not known. */
   term: number;
-  /** How long its client waits, if it has said so. */
-  readonly clientTimeoutMs: number | undefined;
+  readonly call: ClientCall | undefined;
+}
+
+/** The call in which a request has arrived. It is over when its client has given up. */
+export interface ClientCall {
+  readonly isOver?: boolean;
 }
 
 const NO_ENTRY = new Uint8Array(0);
@@ -137,7 +141,7 @@ export class Proposals {
     body: Uint8Array,
     requester: Requester,
     callback: ProposalCallback,
-    clientTimeoutMs?: number,
+    call?: ClientCall,
   ): void {
     const refusal = this.#refusal(kind, body);
     if (refusal !== undefined) {
@@ -147,7 +151,7 @@ export class Proposals {
     const { ids } = this.#dependencies;
     const suffix = ids.next();
     const entry = encodeInternalRequest(kind, body, ids.prefix, suffix, requester);
-    this.#gather(kind, entry, suffix, callback, clientTimeoutMs);
+    this.#gather(kind, entry, suffix, callback, call);
   }
 
   /** Like {@link submit}, for a cluster that may have members before 3.5. */
@@ -173,20 +177,12 @@ export class Proposals {
     entry: Uint8Array,
     suffix: number,
     callback: ProposalCallback,
-    clientTimeoutMs?: number,
+    call?: ClientCall,
   ): void {
     const { scope } = this.#dependencies;
     if (!this.#isFlushScheduled) this.#turnStartMs = scope.nowMs();
     const startMs = this.#turnStartMs;
-    const pending = {
-      id: shortId(suffix),
-      kind,
-      callback,
-      startMs,
-      entry,
-      term: 0,
-      clientTimeoutMs,
-    };
+    const pending = { id: shortId(suffix), kind, callback, startMs, entry, term: 0, call };
     this.#waiting.set(pending.id, pending);
     this.#waitingBytes += entry.length;
     this.#gathered.push(pending);
@@ -294,9 +290,9 @@ export class Proposals {
     const nowMs = this.#dependencies.scope.nowMs();
     const lost = [...this.#waiting.values()].filter((pending) => wasSentBefore(term, pending));
     for (const pending of lost) pending.term = 0;
-    const isAwaited = ({ startMs, clientTimeoutMs }: PendingRequest): boolean =>
-      nowMs - startMs < Math.min(timeoutMs, clientTimeoutMs ?? timeoutMs);
-    this.#gathered = [...lost.filter(isAwaited), ...this.#gathered];
+    const isAwaited = ({ startMs, call }: PendingRequest): boolean =>
+      nowMs - startMs < timeoutMs && call?.isOver !== true;
+    this.#gathered = [...lost, ...this.#gathered].filter(isAwaited);
   }
 
   /** A snapshot does not show which requests it contains. */

@@ -57,7 +57,7 @@ export class AppliedMember {
               entry,
               startMs: 0,
               term: 0,
-              clientTimeoutMs: undefined,
+              call: undefined,
               callback: () => {},
             };
           },

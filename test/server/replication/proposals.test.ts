@@ -57,7 +57,7 @@ function createProposals(
     },
   );
   const results: string[] = [];
-  const submit = (name: string, valueSize = 1, timeoutMs?: number): void => {
+  const submit = (name: string, valueSize = 1, call = {}): void => {
     const body = PutRequest.encode({ key: Buffer.from(name), value: Buffer.alloc(valueSize) });
     proposals.submit(
       RequestKind.put,
@@ -66,7 +66,7 @@ function createProposals(
       (error, result) => {
         results.push(`${name}: ${error === null ? `revision ${result?.revision}` : error.message}`);
       },
-      timeoutMs,
+      call,
     );
   };
   const pendingOf = (batch: number): (PendingRequest | undefined)[] =>
@@ -289,11 +289,11 @@ describe('Proposals, while an append is in flight,', () => {
 
 describe('when the leader is lost, Proposals', () => {
   /** The request `a` was sent in term 1, and term 2 has begun. */
-  function afterElection({ isStamped = true, timeoutMs = Infinity } = {}) {
+  function afterElection({ isStamped = true, call = {} } = {}) {
     const parts = createProposals();
     const { clock, raft, proposals, batches, submit } = parts;
     raft.isStamped = isStamped;
-    submit('a', 1, timeoutMs);
+    submit('a', 1, call);
     clock.runImmediates();
     raft.term = 2;
     const keyOf = (entry: Uint8Array) =>
@@ -339,16 +339,20 @@ describe('when the leader is lost, Proposals', () => {
     assert.equal(proposedAt(2), 'a');
   });
 
-  for (const [whose, timeoutMs, waitMs] of [
-    ["its client's", 1000, 1000],
-    ["the member's", Infinity, 7000],
-  ] as const) {
-    it(`do not repeat one after ${whose} deadline`, () => {
-      const { clock, proposedAt } = afterElection({ timeoutMs });
-      clock.advance(waitMs);
-      assert.equal(proposedAt(2), 'a');
-    });
-  }
+  it('do not repeat one after its time limit', () => {
+    const { clock, proposedAt } = afterElection();
+    clock.advance(7000);
+    assert.equal(proposedAt(2), 'a');
+  });
+
+  it('do not repeat one whose client has given up, nor send such a one that has waited behind it', () => {
+    const call = { isOver: false };
+    const { clock, submit, proposedAt } = afterElection({ call });
+    submit('b', 1, call);
+    clock.runImmediates();
+    call.isOver = true;
+    assert.equal(proposedAt(2), 'a');
+  });
 
   it('do not repeat what only a leader may propose', () => {
     const { raft, proposals, batches } = createProposals();
