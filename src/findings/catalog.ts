@@ -6,6 +6,9 @@
  */
 export type Severity = 'notice' | 'warning' | 'critical';
 
+/** Why a member is out of service. */
+export const DISK_TROUBLES = { full: 'its disk is full', slow: 'its disk is too slow' };
+
 /** Names and severities are strings, because a later version may report new ones. */
 export interface Finding {
   readonly name: string;

@@ -2,7 +2,7 @@ import type { Timeline } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
 import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
-import { anyOf, type Found } from './catalog.js';
+import { anyOf, DISK_TROUBLES, type Found } from './catalog.js';
 
 export const CATCHING_UP = 'it catches up with the leader';
 
@@ -30,13 +30,15 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
   const reached = inServiceFor(server);
   const voters = cluster.votingMembers();
   if (voters.length === 0) return judgeNewMember(server);
-  const absenceOf = (member: Member): string =>
-    withCause(
+  const absenceOf = (member: Member): string => {
+    const cause = server.raft.outOfServiceCause(member.id);
+    return withCause(
       placeOf(member, server.hasHadLeader),
-      server.raft.isOutOfService(member.id)
-        ? 'out of service: its disk is full'
+      cause
+        ? `out of service: ${DISK_TROUBLES[cause]}`
         : server.peerStatistics.get(member.id)?.lastFailure,
     );
+  };
   const present = voters.filter(({ id }) => reached.has(id)).length;
   const spare = present - (Math.floor(voters.length / 2) + 1);
   // Another leader may reach members that this one does not, and steps down if it has no quorum.
@@ -64,9 +66,10 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
     witness_unused: voters.length === 2 && inState('unused'),
   };
   const count = `${present} of ${voters.length} ${voters.length === 1 ? 'member' : 'members'}`;
+  const acknowledgesNothing = server.isVoter && server.metrics.logHungMs > 0;
   const outlook = lacksQuorum
     ? 'no quorum, so nothing can be written here'
-    : outlookOf(server, spare, voters.length - present);
+    : outlookOf(server, spare - Number(acknowledgesNothing), voters.length - present);
   return { verdict: `${count}; ${outlook}`, found };
 }
 

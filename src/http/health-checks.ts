@@ -6,6 +6,9 @@ import { AlarmType, type KvorumServer, type WitnessStatus } from '../server/inde
 import { refuseOtherMethods, sendText } from './answers.js';
 import { hasHostName, type ReachedSource, reachedCheck } from './reached-check.js';
 
+/** These run only with `?include=`. They are for a probe that also decides whether another member may be evicted. */
+const ON_REQUEST: readonly string[] = ['disk'];
+
 /** The parts of a member that are checked. */
 export type HealthSource = Pick<
   KvorumServer,
@@ -76,16 +79,10 @@ export function readinessChecks(
     },
     linearizable_read: async () => {
       // A hung disk counts only if clients notice it.
-      const { logHungMs, storeHungMs } = server.metrics;
-      if (server.isStalled) {
-        const seconds = ((logHungMs || storeHungMs) / 1000).toFixed(1);
-        const target = logHungMs > 0 ? 'WAL' : 'store';
-        throw new Error(
-          `the disk hangs: a write to the ${target} has been waiting for ${seconds} s`,
-        );
-      }
+      if (server.isStalled) checkDisk(server);
       await readAnything(server, false);
     },
+    disk: async () => checkDisk(server),
     non_learner: async () => {
       if (server.isLearner) throw new Error('not supported for learner');
       // A member that joins learns its role from the log, possibly while the other checks wait.
@@ -98,6 +95,13 @@ export function readinessChecks(
     // Only informative, too: a member that runs alone is the one that clients need.
     ...(server.witness && { witness: async () => witnessResult(server.witness?.status) }),
   };
+}
+
+function checkDisk({ metrics: { logHungMs, storeHungMs } }: HealthSource): void {
+  if (logHungMs + storeHungMs === 0) return;
+  const seconds = ((logHungMs || storeHungMs) / 1000).toFixed(1);
+  const target = logHungMs > 0 ? 'WAL' : 'store';
+  throw new Error(`the disk hangs: a write to the ${target} has been waiting for ${seconds} s`);
 }
 
 /** `kvorum status` and the web UI read this line: `<state>: <reason>`. */
@@ -168,12 +172,15 @@ export class HealthChecks {
       return false;
     }
     if (refuseOtherMethods(request, response)) return true;
-    const names = isGroup ? this.#selected(query.getAll('exclude')) : [name];
+    const names = isGroup ? this.#selected(query) : [name];
     void this.#answer(response, path, names, query.has('verbose'));
     return true;
   }
 
-  #selected(excluded: readonly string[]): string[] {
+  #selected(query: URLSearchParams): string[] {
+    const excluded = query.getAll('exclude');
+    const isWanted = (name: string): boolean =>
+      !ON_REQUEST.includes(name) || query.getAll('include').includes(name);
     const names = Object.keys(this.#checks);
     const missing = excluded.filter((name) => name !== '' && !names.includes(name));
     if (missing.length > 0) {
@@ -182,7 +189,7 @@ export class HealthChecks {
       };
       this.#logger.warn('some health checks cannot be excluded', fields);
     }
-    return names.filter((name) => !excluded.includes(name));
+    return names.filter((name) => isWanted(name) && !excluded.includes(name));
   }
 
   /** Never rejects. */

@@ -57,7 +57,7 @@ export class RaftCore {
   /** Only in a configuration of two voters that has a witness. */
   witness: WitnessState | undefined;
 
-  /** The highest commit index in any leader's append. This member's log may not reach it yet. */
+  /** The highest commit index in any leader's message. This member's log may not reach it yet. */
   leaderCommit = 0;
   /** Follower only: the leader of this term has said that it carries no stamped proposal into another. */
   leaderHonoursStamps = false;

@@ -217,8 +217,10 @@ function acknowledge(core: RaftCore, to: NodeId, index: number): void {
   core.send({ type: MessageType.appendResponse, to, index });
 }
 
-function handleHeartbeat(core: RaftCore, { from, commit, context, logTerm }: Message): void {
+function handleHeartbeat(core: RaftCore, message: Message): void {
+  const { from, commit, context, logTerm, index } = message;
   core.log.commitTo(commit);
+  core.leaderCommit = Math.max(core.leaderCommit, index);
   core.leaderHonoursStamps = logTerm === core.term;
   // A leader that misses an acknowledgement asks again after this response, with an empty append.
   core.acknowledgedIndex = 0;

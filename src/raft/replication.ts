@@ -103,13 +103,15 @@ export function broadcastCommit(core: RaftCore): void {
 /** Sends a heartbeat with the number of the newest waiting read to every follower. */
 export function broadcastHeartbeat(core: RaftCore): void {
   const context = core.readOnly.heartbeatContext();
-  // etcd and kvorum up to 0.4.0 neither set nor read this field of a heartbeat.
+  // etcd and kvorum up to 0.4.0 neither set nor read these fields of a heartbeat.
   const logTerm = core.options.stampsProposals ? core.term : 0;
+  // A follower that waits for a snapshot gets no append that would show how far behind it is.
+  const index = core.options.appliesAhead ? core.log.committed : 0;
   for (const progress of core.tracker.ordered) {
     if (progress.id === core.id) continue;
     // A follower must not commit beyond the index up to which its log is known to match.
     const commit = Math.min(progress.match, core.log.committed);
-    core.send({ type: MessageType.heartbeat, to: progress.id, commit, context, logTerm });
+    core.send({ type: MessageType.heartbeat, to: progress.id, commit, context, logTerm, index });
     progress.sentCommit(commit);
   }
 }

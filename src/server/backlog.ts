@@ -4,8 +4,8 @@ import { diskHangs } from './replication/disk-monitor.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { LEAVING_MS, type ServicePhase, type ServiceState } from './service-state.js';
 
-/** The rest of the memory is for the calls that are under way while the member leaves. */
-const LEAVING_SHARE = 3 / 4;
+/** A member leaves so long before its memory would be full, so that the calls under way are still answered. */
+const LOOKAHEAD_MS = 2 * LEAVING_MS;
 const RETURNING_SHARE = 1 / 2;
 
 export interface BacklogOptions {
@@ -43,7 +43,7 @@ class Wait {
 /**
  * A member serves from memory what its disk has not taken yet. It leaves service when both of these hold:
  *
- * - That memory is nearly used up, or committed entries cannot be applied for another reason while the disk hangs.
+ * - That memory will soon be used up at the present pace, or committed entries cannot be applied while the disk hangs.
  * - The disk has kept a committed entry waiting for the time limit of a request. Leaving cuts watches, and clients that
  *   know only this member. So it does not happen for a stall through which an etcd would only be slow.
  *
@@ -58,6 +58,8 @@ export class Backlog {
   readonly #dependencies: BacklogDependencies;
   readonly #forDisk = new Wait();
   readonly #forApplying = new Wait();
+  /** One for each tick of the last {@link LOOKAHEAD_MS}. */
+  readonly #samples: { readonly share: number; readonly commitIndex: number }[] = [];
   #phase: ServicePhase = 'serving';
   #leavingMs = 0;
 
@@ -72,7 +74,7 @@ export class Backlog {
     const { knownCommitIndex, lastIndex, reportedIndex } = driver;
     const appliedIndex = backend.consistentIndex;
     const share = Math.max(driver.aheadShare, backend.unflushedShare);
-    const isNearlyFull = share >= LEAVING_SHARE;
+    const isNearlyFull = this.#fillsSoon(share, knownCommitIndex);
 
     const newestIndex = Math.max(knownCommitIndex, lastIndex);
     const stalledTicks = this.#forApplying.tick(appliedIndex, newestIndex, true);
@@ -91,5 +93,13 @@ export class Backlog {
     else if (this.#phase === 'serving' && this.hasClients && isOverdue && (isNearlyFull || isStuck))
       this.#phase = 'leaving';
     service.set(this.#phase, 'slow');
+  }
+
+  /** Where nothing is committed, no other member could do better. */
+  #fillsSoon(share: number, commitIndex: number): boolean {
+    const now = { share, commitIndex };
+    const [before = now] = this.#samples;
+    if (this.#samples.push(now) * this.#options.tickMs > LOOKAHEAD_MS) this.#samples.shift();
+    return commitIndex > before.commitIndex && share + Math.max(0, share - before.share) >= 1;
   }
 }

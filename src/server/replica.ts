@@ -34,7 +34,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { ServiceState } from './service-state.js';
+import { type ServiceCause, ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
 import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
@@ -287,8 +287,13 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   /** Whether this member or another one is out of service, as far as this one knows. */
   isOutOfService(id: bigint): boolean {
-    if (id === this.#data.log.memberId) return this.service.isOut;
-    return this.#peerRooms.all.some((other) => other.id === id && other.isOutOfService);
+    return this.outOfServiceCause(id) !== undefined;
+  }
+
+  outOfServiceCause(id: bigint): ServiceCause | undefined {
+    if (id === this.#data.log.memberId) return this.service.cause;
+    const report = this.#peerRooms.all.find((other) => other.id === id && other.isOutOfService);
+    return report && (report.isSlow ? 'slow' : 'full');
   }
 
   /** Whether another voter's disk is full, and this member's is not. */

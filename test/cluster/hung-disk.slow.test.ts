@@ -46,18 +46,20 @@ test('the log of a follower, then that of the leader, hangs: others go on, and n
 test('the store of the leader hangs, and its log does not: it says so, hands over, and serves on', async (context) => {
   const cluster = await Cluster.start(context, { size: 3 });
   const hung = await cluster.waitForLeader();
-  const readiness = async () => (await fetch(`http://${hung.clientAddress}/readyz`)).text();
-  const findings = async () => (await fetch(`http://${hung.clientAddress}/findings`)).text();
+  const textOf = async (path: string) =>
+    (await fetch(`http://${hung.clientAddress}${path}`)).text();
+  const withDisk = () => textOf('/readyz?include=disk');
   hung.hangStore();
   await hung.client.put('key', 'before');
-  await waitUntil('a word of the disk', async () => (await findings()).includes('the store has'));
+  await waitUntil('a word of the disk', async () => (await withDisk()).includes('the store'));
   const { client } = await cluster.waitForLeader(cluster.others(hung));
   await client.put('key', 'after');
   assert.equal((await hung.client.get('key'))?.value.toString(), 'after');
-  assert.equal(await readiness(), 'ok\n');
+  assert.equal(await textOf('/readyz'), 'ok\n');
+  assert.match(await textOf('/findings'), /disk_hangs/);
   assert.match(hung.output, /transferring the leadership, because the disk hangs/);
   hung.recoverDisk();
-  await waitUntil('its end', async () => !(await findings()).includes('disk_hangs'));
+  await waitUntil('its end', async () => (await withDisk()) === 'ok\n');
   assert.equal((await hung.client.get('key'))?.value.toString(), 'after');
 });
 

@@ -42,6 +42,7 @@ interface Condition {
   leaderId?: bigint;
   readError?: Error;
   logHungMs?: number;
+  isStalled?: boolean;
 }
 
 async function serve(context: TestContext, condition: Condition): Promise<number> {
@@ -52,6 +53,7 @@ async function serve(context: TestContext, condition: Condition): Promise<number
   ] as number[]);
   const server: Partial<KvorumServer> = {
     refusesPuts: isFull,
+    isStalled: condition.isStalled ?? false,
     isLearner: condition.isLearner ?? false,
     options: {
       forceNewCluster: false,
@@ -83,8 +85,16 @@ async function serve(context: TestContext, condition: Condition): Promise<number
   return (listener.address() as AddressInfo).port;
 }
 
-test('a member whose disk hangs is alive, but not ready', async (context) => {
+test('a member that answers although its disk hangs is ready, unless the probe asks for the disk', async (context) => {
   const port = await serve(context, { logHungMs: 2100 });
+  assert.doesNotMatch((await fetchText(port, '/readyz?verbose')).body, /disk|failed/);
+  const { status, body } = await fetchText(port, '/readyz?include=disk');
+  assert.equal(status, 503);
+  assert.match(body, /^\[-\]disk failed: the disk hangs/m);
+});
+
+test('a member whose writes wait for its disk is alive, but not ready', async (context) => {
+  const port = await serve(context, { logHungMs: 2100, isStalled: true });
   assert.equal((await fetchText(port, '/livez')).status, 200);
   const { status, body } = await fetchText(port, '/readyz');
   assert.equal(status, 503);

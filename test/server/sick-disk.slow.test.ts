@@ -38,8 +38,9 @@ const SELDOM = {
 };
 const key = Buffer.from('key');
 const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
-const findingsOf = (machine: SimMachine) =>
-  new Findings({ server: serverOf(machine), logger: silentLogger }).report().findings;
+const reportOf = (machine: SimMachine) =>
+  new Findings({ server: serverOf(machine), logger: silentLogger }).report();
+const findingsOf = (machine: SimMachine) => reportOf(machine).findings;
 
 const { send } = RaftCore.prototype;
 const { scan } = Backend.prototype;
@@ -114,6 +115,7 @@ trap(
     assert.ok(await cluster.settle(follower.askReady()));
     assert.ok(findingsOf(follower).some(({ name }) => name === 'disk_hangs'));
     assert.ok(serverOf(follower).metrics.logHungMs > 19_000);
+    assert.equal(reportOf(follower).verdict, '3 of 3 members; one loss stops writes');
   },
 );
 
@@ -270,7 +272,7 @@ for (const role of ['leader', 'follower'] as const) {
         serving,
         third,
         [role]: sick,
-      } = await start({ maxUnappliedBytes: MIB });
+      } = await start({ maxUnappliedBytes: 4 * MIB });
       sick.disk.hang();
       assert.ok((await load(20_000, serving, 500)).longestMs < 300);
       const { raft, appliedIndex } = serverOf(sick);
@@ -278,7 +280,7 @@ for (const role of ['leader', 'follower'] as const) {
       assert.ok(appliedIndex < serverOf(third).appliedIndex);
       const detail = findingsOf(sick).find(({ name }) => name === 'out_of_service')?.detail;
       assert.equal(detail, 'its disk is too slow');
-      assert.ok(serverOf(third).raft.isOutOfService(serverOf(sick).memberId));
+      assert.match(JSON.stringify(findingsOf(third)), /out of service: its disk is too slow/);
       sick.disk.heal();
       assert.ok((await load(3000, serving, 500)).longestMs < 300);
       await cluster.run(2000);
@@ -287,6 +289,57 @@ for (const role of ['leader', 'follower'] as const) {
     },
   );
 }
+
+test('reads go on when the third member is silent and a follower with a hung disk writes', async () => {
+  const { cluster, leader, follower, third, at } = await start();
+  third.pause();
+  await cluster.run(300);
+  follower.disk.hang();
+  at(follower)
+    .call(KV.methods.put, { key })
+    .catch(() => {});
+  await cluster.run(500);
+  for (const machine of [leader, follower])
+    assert.equal((await cluster.settle(at(machine).call(KV.methods.range, { key }))).count, 0);
+});
+
+test('a follower whose disk hangs, and that needs a snapshot, leaves service and returns', async () => {
+  const { cluster, leader, follower, load } = await start({ snapshotCount: 20 });
+  const { memberId } = serverOf(follower);
+  follower.disk.hang();
+  await load(2000, () => [follower]);
+  cluster.network.loses = ({ to }) => to === memberId;
+  await load(900, () => [leader, leader]);
+  cluster.network.healAll();
+  await cluster.run(10_000);
+  assert.ok(serverOf(follower).isOutOfService);
+  follower.disk.heal();
+  await cluster.until(() => !serverOf(follower).isOutOfService);
+  assert.equal(serverOf(follower).store.revision, serverOf(leader).store.revision);
+});
+
+test('small writes count with the memory that each append takes', async () => {
+  const { follower, load } = await start({ maxUnappliedBytes: MIB });
+  follower.disk.hang();
+  await load(4000, () => [follower], 1);
+  assert.ok(serverOf(follower).raft.driver.aheadShare > (200 * 2000) / MIB);
+});
+
+test('a member whose memory is nearly full stays while nothing is written', async () => {
+  const { cluster, follower, load } = await start({ maxUnappliedBytes: MIB });
+  follower.disk.hang();
+  await load(1000, () => [follower], 16_000);
+  await cluster.run(15_000);
+  assert.ok(serverOf(follower).raft.driver.aheadShare > 0.85);
+  assert.ok((await load(20, () => [follower])).longestMs < 50);
+});
+
+test('a member with much memory takes no more entries than it can apply ahead of its disk', async () => {
+  const { leader, follower, load } = await start({ maxUnappliedBytes: 1024 * MIB });
+  follower.disk.hang();
+  await load(1000, () => [leader], 500_000);
+  assert.ok(serverOf(follower).raft.driver.aheadShare < 1.1);
+});
 
 test('a stall that fills the memory and ends within the time of a request cuts no client off', async () => {
   const { cluster, follower, load } = await start({

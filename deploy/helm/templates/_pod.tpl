@@ -75,8 +75,8 @@ spec:
       # /livez answers while a member waits for others, restores or loads, however long it takes.
       {{- include "kvorum.probe" (list "startupProbe" "/livez" .Values 2 150) | nindent 6 }}
       {{- include "kvorum.probe" (list "livenessProbe" "/livez" .Values 10 8) | nindent 6 }}
-      # A learner is not ready, so evictions wait until a replacement has its vote.
-      {{- include "kvorum.probe" (list "readinessProbe" "/readyz" .Values 2 3) | nindent 6 }}
+      # A learner is not ready, so evictions wait until a replacement has its vote. Nor is a member whose disk hangs.
+      {{- include "kvorum.probe" (list "readinessProbe" "/readyz?include=disk" .Values 2 3) | nindent 6 }}
       resources:
         {{- toYaml .Values.resources | nindent 8 }}
       securityContext:

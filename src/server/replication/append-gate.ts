@@ -140,7 +140,7 @@ export class AppendGate {
 
   #hasMemoryFor({ logTerm, term }: Message): boolean {
     const { node, applies, durable, unapplied } = this.#dependencies;
-    if (unapplied.sizeBytes <= this.#maxUnappliedBytes) return true;
+    if (unapplied.sizeBytes <= this.#maxUnappliedBytes && this.aheadShare <= 1) return true;
     // Entries of earlier terms are committed only with one of the leader's term (Raft paper §5.4.2). If nothing else is
     // left to apply, waiting would free no memory.
     return logTerm < term && Math.min(applies.index, durable.index) >= node.committedIndex;

@@ -178,7 +178,7 @@ export function successorsOf(
 
 /**
  * Runs a step of stopping the member, but does not wait forever for a blocked disk. Data that is not written
- * by then was never acknowledged.
+ * by then was never acknowledged, or is on a quorum of other disks.
  */
 export async function unlessDiskHangs(
   step: Promise<void>,

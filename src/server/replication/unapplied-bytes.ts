@@ -1,6 +1,9 @@
 import { type Entry, payloadsSizeBytes } from '../../raft/index.js';
 import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
 
+/** Raft's messages and the WAL's callback. Measured at a follower whose disk hangs: 2.4 KB for a put of one byte. */
+const APPEND_OVERHEAD_BYTES = 2200;
+
 export const memoryBytesOf = (entries: readonly Entry[]): number =>
   payloadsSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES;
 
@@ -29,7 +32,7 @@ export class UnappliedBytes {
     while ((this.#appends.at(-1)?.lastIndex ?? 0) >= first.index) {
       this.#sizeBytes -= this.#appends.pop()?.sizeBytes ?? 0;
     }
-    const sizeBytes = memoryBytesOf(entries);
+    const sizeBytes = memoryBytesOf(entries) + APPEND_OVERHEAD_BYTES;
     this.#appends.push({ lastIndex: first.index + entries.length - 1, sizeBytes });
     this.#sizeBytes += sizeBytes;
   }

@@ -37,5 +37,7 @@ test('appends that are done are forgotten even if nobody asks for the size', () 
   for (; doneIndex < 100; doneIndex++) unapplied.add([entry(1, doneIndex + 1)]);
   // Only what is still listed can count again.
   doneIndex = 0;
-  assert.equal(unapplied.sizeBytes, 128);
+  const one = new UnappliedBytes(() => 0);
+  one.add([entry(1, 1)]);
+  assert.equal(unapplied.sizeBytes, one.sizeBytes);
 });
