@@ -106,7 +106,7 @@ async function hangForGood(scene: Scene): Promise<Column> {
   };
 }
 
-/** The disk hangs for a while. The API server has only this member, as under kubeadm. */
+/** The disk hangs for a while. The API server has only this member, and that has no memory limit, as under kubeadm. */
 async function stall(scene: Scene): Promise<Column> {
   const { cleanup, sick, sickDisk } = scene;
   const server = await startApiServer(cleanup, { etcdServers: [`http://${sick.clientAddress}`] });
@@ -135,8 +135,8 @@ async function stall(scene: Scene): Promise<Column> {
 }
 
 const SCENARIOS = (['follower', 'leader'] as const).flatMap((role) => [
-  { title: `the ${role}’s, for good`, role, run: hangForGood },
-  { title: `the ${role}’s, for ${seconds(STALL_MS)} s`, role, run: stall },
+  { title: `the ${role}’s, for good`, role, run: hangForGood, limit: { limitBytes: LIMIT_BYTES } },
+  { title: `the ${role}’s, for ${seconds(STALL_MS)} s`, role, run: stall, limit: {} },
 ]);
 
 const { values, positionals } = parseArgs({
@@ -158,11 +158,11 @@ assert.ok(positionals.length > 0, 'name the directory of at least one etcd progr
 await runIsolated(FOR_DISKS, async () => {
   printLine(['the disk that hangs', 'measure', ...positionals]);
   printLine(['---', '---', ...positionals.map(() => '--:')]);
-  for (const { title, role, run } of scenarios) {
+  for (const { title, role, run, limit } of scenarios) {
     const columns: Column[] = [];
     for (const directory of positionals) {
       console.error(`${title}: ${directory}`);
-      const column = await withScene({ directory, role, limitBytes: LIMIT_BYTES }, (scene) =>
+      const column = await withScene({ directory, role, ...limit }, (scene) =>
         run(scene).finally(() => values.log && console.error(scene.sick.output)),
       );
       columns.push(column);

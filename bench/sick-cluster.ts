@@ -76,7 +76,9 @@ export function startClient(
 
 /** Says why calls have failed, on standard error. */
 export function logErrors(title: string, calls: readonly Call[]): void {
-  const errors = calls.flatMap(({ error }) => error?.replace(/ after [\d.]+s.*/, '') ?? []);
+  const errors = calls.flatMap(
+    ({ error }) => error?.replace(/ after [\d.]+s.*| \(\d{4}-.*/, '') ?? [],
+  );
   for (const error of new Set(errors))
     console.error(`${title}: ${errors.filter((each) => each === error).length} × ${error}`);
 }

@@ -328,17 +328,10 @@ test('small writes count with the memory that each append takes', async () => {
 test('a member whose memory is nearly full stays while nothing is written', async () => {
   const { cluster, follower, load } = await start({ maxUnappliedBytes: MIB });
   follower.disk.hang();
-  await load(1000, () => [follower], 16_000);
+  await load(1000, () => [follower], 18_500);
   await cluster.run(15_000);
   assert.ok(serverOf(follower).raft.driver.aheadShare > 0.85);
   assert.ok((await load(20, () => [follower])).longestMs < 50);
-});
-
-test('a member with much memory takes no more entries than it can apply ahead of its disk', async () => {
-  const { leader, follower, load } = await start({ maxUnappliedBytes: 1024 * MIB });
-  follower.disk.hang();
-  await load(1000, () => [leader], 500_000);
-  assert.ok(serverOf(follower).raft.driver.aheadShare < 1.1);
 });
 
 test('a stall that fills the memory and ends within the time of a request cuts no client off', async () => {

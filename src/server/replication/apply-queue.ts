@@ -5,8 +5,8 @@ import type { Backend } from '../../storage/backend/index.js';
 import { timelineOfEntry } from '../state/timeline-entry.js';
 import type { DurableLog } from './durable-log.js';
 
-/** Limit of the entries that Raft has passed on and that are not both applied and durable yet. */
-export const MAX_COMMITTED_BYTES = 16 * 1024 * 1024;
+/** Limit of the entries that Raft has passed on and that are not both applied and durable yet. A leader's window is as large. */
+export const MAX_COMMITTED_BYTES = 32 * 1024 * 1024;
 /** Time for applying entries per turn, so that other work, above all heartbeats, can run. */
 const APPLY_SLICE_MS = 5;
 

@@ -18,9 +18,10 @@ export class UnappliedBytes {
     this.#doneIndex = doneIndex;
   }
 
+  /** That of the entries, or the overhead of their appends if it is larger. So one limit holds for each of them. */
   get sizeBytes(): number {
     this.#forgetUpTo(this.#doneIndex());
-    return this.#sizeBytes;
+    return Math.max(this.#sizeBytes, this.#appends.length * APPEND_OVERHEAD_BYTES);
   }
 
   /** The entries replace those from their first index on. */
@@ -32,7 +33,7 @@ export class UnappliedBytes {
     while ((this.#appends.at(-1)?.lastIndex ?? 0) >= first.index) {
       this.#sizeBytes -= this.#appends.pop()?.sizeBytes ?? 0;
     }
-    const sizeBytes = memoryBytesOf(entries) + APPEND_OVERHEAD_BYTES;
+    const sizeBytes = memoryBytesOf(entries);
     this.#appends.push({ lastIndex: first.index + entries.length - 1, sizeBytes });
     this.#sizeBytes += sizeBytes;
   }

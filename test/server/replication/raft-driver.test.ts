@@ -67,7 +67,7 @@ async function createDriver(
   };
   const paused = new Set<bigint>();
   const driver = new RaftDriver(
-    { tickMs: 10, maxUnappliedBytes: 21_000 },
+    { tickMs: 10, maxUnappliedBytes: 10_000 },
     { node, storage, wal, backend, room, ...tools },
   );
   const applied: string[] = [];
@@ -214,7 +214,7 @@ test('a member that loads a snapshot acknowledges and votes, and applies entries
   assert.deepEqual(applied, ['a']);
 });
 
-/** One of three members, whose backend is full. Each call of `append` sends it an entry of 8 KB. */
+/** One of three members, whose backend is full. Each call of `append` sends it an entry of 4 KB. */
 async function startSlowFollower(cleanup: Cleanup) {
   const storage = new MemoryStorage();
   storage.applySnapshot(snapshotAt(1));
@@ -223,7 +223,7 @@ async function startSlowFollower(cleanup: Cleanup) {
   const receive = (fields: Parameters<typeof createMessage>[0]): void =>
     created.driver.receive([createMessage({ from: 2n, to: 1n, term: 1, ...fields })]);
   const append = async (index: number, commit = index, term = 1): Promise<void> => {
-    const entries = [entryAt(index, 'x'.repeat(8000))];
+    const entries = [entryAt(index, 'x'.repeat(4000))];
     receive({ type: MessageType.append, index: index - 1, logTerm: 1, entries, commit, term });
     await new Promise((written) => created.wal.sync(written));
   };
@@ -307,7 +307,7 @@ test('the same limit holds while a snapshot is loaded', async (context) => {
   const { receive, isSent, node, applied, load } = await startLoading(context);
   await until(() => isSent(MessageType.appendResponse, 10));
   for (let index = 10; index < 16; index++) {
-    const entries = [entryAt(index + 1, 'x'.repeat(8000))];
+    const entries = [entryAt(index + 1, 'x'.repeat(4000))];
     receive({ type: MessageType.append, index, logTerm: 1, entries, commit: 16 });
   }
   const { lastIndex } = node;
