@@ -106,6 +106,22 @@ describe('a follower that has proposed an entry', () => {
     assert.equal(node.committedIndex, node.lastIndex);
   });
 
+  it('hears of two commits in one append, if the second is due at the first', () => {
+    const cluster = led();
+    const { node } = cluster.member(2);
+    const told = receivers(cluster, isCommitOnly);
+    const [isLost, acks] = [cluster.loses, [] as Message[]];
+    cluster.loses = (message) => (isAck(message) ? acks.push(message) > 0 : isLost(message));
+    for (const text of ['a', 'b']) {
+      node.propose([bytes(text)]);
+      settleWithoutDisk(cluster, 2);
+    }
+    cluster.loses = isLost;
+    cluster.network.push(...acks);
+    settleWithoutDisk(cluster, 2);
+    assert.deepEqual([acks.length, told, node.committedIndex], [2, [2n], node.lastIndex]);
+  });
+
   it('causes no announcement once it lags by a heartbeat', () => {
     const cluster = led();
     const announced = receivers(cluster, isAnnouncement);
