@@ -178,7 +178,7 @@ function outlookOf(server: GuardedServer, spare: number, lost: number): string {
   if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
   if (server.isStalled) return 'the disk hangs, so writes wait here';
   if (server.alarms.areRaised || server.refusesPuts) return 'an alarm stops writes';
-  if (lost === 0 && server.witness?.status.state === 'ready') {
+  if (lost === 0 && server.metrics.logHungMs === 0 && server.witness?.status.state === 'ready') {
     return 'with the witness, writes survive one loss';
   }
   const more = lost > 0 ? 'more ' : '';

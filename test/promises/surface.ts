@@ -219,7 +219,7 @@ async function possiblePaths(get: (path: string) => Promise<string>): Promise<st
   const { GATEWAY_ROUTES = {} } = await internal('http/gateway/routes.js');
   for (const route of Object.keys(GATEWAY_ROUTES)) paths.push(`/v3/${route}`);
   for (const probe of ['/livez', '/readyz']) {
-    const checks = matches(await get(`${probe}?verbose`), /^\[[+-]\](\w+)/gm);
+    const checks = matches(await get(`${probe}?verbose&include=disk`), /^\[[+-]\](\w+)/gm);
     paths.push(probe, ...checks.map((name) => `${probe}/${name}`));
   }
   paths.push('/v3beta/kv/range', '/debug/pprof/', '/debug/pprof/heap', '/debug/pprof/allocs');

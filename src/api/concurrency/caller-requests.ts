@@ -13,10 +13,11 @@ import {
   type ApplyResult,
   type KvorumServer,
   leaseGrantCost,
+  type ProposalCallback,
   type TxnResult,
   txnCost,
 } from '../../server/index.js';
-import type { CallContext } from '../../transport/index.js';
+import type { CallContext, Responder } from '../../transport/index.js';
 import { checkDeleteRangeRequest, checkTxnRequest } from '../kv/kv-validation.js';
 import type { LeaseLimit } from '../limits/replicated.js';
 import type { Line } from './line.js';
@@ -38,9 +39,14 @@ export interface ExpectedKey {
 export class CallerRequests {
   readonly #server: KvorumServer;
   readonly #caller: Requester;
+  readonly #responder: Responder | undefined;
 
-  /** @throws RpcError if the call's token is not valid */
-  constructor(server: KvorumServer, call: CallContext) {
+  /**
+   * With `responder`, a write is not repeated after its client has given up.
+   * @throws RpcError if the call's token is not valid
+   */
+  constructor(server: KvorumServer, call: CallContext, responder?: Responder) {
+    this.#responder = responder;
     this.#server = server;
     this.#caller = withInnerErrors(() => server.callers.of(call));
   }
@@ -162,10 +168,11 @@ export class CallerRequests {
     requester: Requester = this.#requester,
   ): Promise<ApplyResult> {
     return new Promise((resolve, reject) => {
-      this.#server.propose(kind, body, requester, (error, result) => {
+      const applied: ProposalCallback = (error, result) => {
         if (result !== undefined) resolve(result);
         else reject(innerError(error ?? new Error('a request was applied without a result')));
-      });
+      };
+      this.#server.propose(kind, body, requester, applied, this.#responder);
     });
   }
 }

@@ -1,4 +1,10 @@
-import type { CallContext, RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import type {
+  CallContext,
+  Responder,
+  RpcMethod,
+  StreamCall,
+  StreamReceiver,
+} from '../../transport/index.js';
 import { toRpcError, unary } from '../rpc.js';
 
 /** The caller of a method that may wait without a time limit. */
@@ -26,10 +32,10 @@ export function cancellableUnary(path: string, handle: CancellableHandler): RpcM
 /** A unary method that responds soon. */
 export function asyncUnary(
   path: string,
-  handle: (request: Buffer, call: CallContext) => Promise<Buffer>,
+  handle: (request: Buffer, call: CallContext, responder: Responder) => Promise<Buffer>,
 ): RpcMethod {
   return unary(path, 'byKey', (bytes, reply, call) => {
-    handle(bytes, call).then(
+    handle(bytes, call, reply.responder).then(
       (response) => reply(null, response),
       (error: unknown) => reply(error),
     );

@@ -34,9 +34,9 @@ export function electionMethods(
   const { campaign, proclaim, leader, observe, resign } = Election.methods;
   return [
     cancellableUnary(campaign.path, campaignHandler(candidates, headers, leases)),
-    asyncUnary(proclaim.path, async (bytes, call) => {
+    asyncUnary(proclaim.path, async (bytes, call, responder) => {
       const request = ProclaimRequest.decode(bytes);
-      const requests = new CallerRequests(server, call);
+      const requests = new CallerRequests(server, call, responder);
       const revision = await proclaimValue(requests, given(request.leader), request.value, leases);
       return ProclaimResponse.encode({ header: headers.message(revision) });
     }),

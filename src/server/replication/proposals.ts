@@ -84,7 +84,7 @@ export interface PendingRequest {
   entry: Uint8Array;
   /** The only term in which it can be in the log. 0 if it is not sent, is applied, or if that is not known. */
   term: number;
-  readonly call: ClientCall | undefined;
+  call: ClientCall | undefined;
 }
 
 /** The call in which a request has arrived. It is over when its client has given up. */
@@ -114,6 +114,8 @@ export class Proposals {
   /** When the first request of this turn arrived. */
   #turnStartMs = 0;
   #appliedTerm = 0;
+  /** Some of the collected requests have waited for a leader or for room, so their clients may have given up. */
+  #haveWaited = false;
   readonly #sweeps: BusyInterval;
 
   constructor(options: ProposalOptions, dependencies: ProposalDependencies) {
@@ -230,6 +232,7 @@ export class Proposals {
     this.#cancelCollecting?.();
     this.#cancelCollecting = undefined;
     const { scope, driver } = this.#dependencies;
+    if (this.#haveWaited) this.#dropAbandoned();
     while (this.#gathered.length > 0 && !scope.isClosed && !this.#mayHaveLost) {
       const gathered = this.#gathered;
       const batch = nextBatch(gathered);
@@ -247,11 +250,21 @@ export class Proposals {
         // The reason is temporary, so keep the requests instead of refusing them.
         if (error instanceof ProposalDroppedError && error.isTemporary) {
           this.#gathered = [...dropped, ...this.#gathered];
+          this.#haveWaited = true;
           return;
         }
         for (const pending of dropped) this.#fail(pending, dropReason(error));
       }
     }
+  }
+
+  /** A write that nobody waits for could overwrite what its client has written since. It times out here. */
+  #dropAbandoned(): void {
+    const startedBeforeMs = this.#dependencies.scope.nowMs() - this.#options.timeoutMs;
+    this.#gathered = this.#gathered.filter(
+      ({ startMs, call }) => startMs > startedBeforeMs && call?.isOver !== true,
+    );
+    this.#haveWaited = false;
   }
 
   /** Returns whether Raft has taken them at once. */
@@ -286,13 +299,10 @@ export class Proposals {
   termApplied(term: number): void {
     if (term <= this.#appliedTerm) return;
     this.#appliedTerm = term;
-    const { timeoutMs } = this.#options;
-    const nowMs = this.#dependencies.scope.nowMs();
     const lost = [...this.#waiting.values()].filter((pending) => wasSentBefore(term, pending));
     for (const pending of lost) pending.term = 0;
-    const isAwaited = ({ startMs, call }: PendingRequest): boolean =>
-      nowMs - startMs < timeoutMs && call?.isOver !== true;
-    this.#gathered = [...lost, ...this.#gathered].filter(isAwaited);
+    this.#gathered = [...lost, ...this.#gathered];
+    this.#haveWaited = true;
   }
 
   /** A snapshot does not show which requests it contains. */
@@ -391,6 +401,7 @@ export class Proposals {
     // would stay as long, and cause one for every 64 MiB.
     pending.entry = NO_ENTRY;
     pending.callback = ANSWERED;
+    pending.call = undefined;
     callback(error, result);
   }
 

@@ -160,6 +160,25 @@ describe('Proposals', () => {
     assert.deepEqual(results, ['a: etcdserver: no leader']);
   });
 
+  it('do not send a request whose client has given up while there was no leader', () => {
+    let hasLeader = false;
+    const { clock, proposals, batches, submit } = createProposals({
+      propose: () => {
+        if (!hasLeader) throw new ProposalDroppedError('no-leader');
+      },
+    });
+    const call = { isOver: false };
+    submit('a', 1, call);
+    submit('b');
+    clock.runImmediates();
+    [hasLeader, call.isOver] = [true, true];
+    proposals.flush();
+    assert.deepEqual(
+      batches.map(({ length }) => length),
+      [2, 1],
+    );
+  });
+
   it('wait for a leader', () => {
     let hasLeader = false;
     const { clock, proposals, batches, results, submit, pendingOf, applied } = createProposals({
