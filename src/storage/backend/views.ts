@@ -89,9 +89,10 @@ export class Views {
   async *#scanRevisionsNow(range: ScanRange): AsyncGenerator<[Buffer, Buffer][]> {
     const { database, queue, clock } = this.#dependencies;
     const lastKey = database.inner.lastKey.subarray(1);
-    const end = Buffer.concat([lastKey, Buffer.of(0xff)]);
+    // The key is empty until the first revision is written.
+    const end = lastKey.length === 0 ? lastKey : Buffer.concat([lastKey, Buffer.of(0xff)]);
     const flushed = { ...range, lt: range.lt && range.lt.compare(end) < 0 ? range.lt : end };
-    const isAnyFlushed = range.gte === undefined || range.gte.compare(flushed.lt) < 0;
+    const isAnyFlushed = end.length > 0 && (range.gte?.compare(flushed.lt) ?? -1) < 0;
     const unflushed = flushed.lt === end ? putsAfter(queue.buffers, lastKey, range) : [];
     const view = this.#openView(new Map(isAnyFlushed ? [['key', flushed]] : []));
     try {
