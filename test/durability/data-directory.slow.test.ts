@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { Auth } from '../../src/proto/generated/etcdserverpb.js';
+import { Auth, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
 import { defragmentFully } from '../support/defragment.js';
 import { Dice } from '../support/dice.js';
@@ -22,6 +22,7 @@ import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { seed } from '../support/seed.js';
 import { sampled } from '../support/size.js';
 import { mountedDirectory, remount } from '../support/tmpfs.js';
+import { waitUntil } from '../support/wait.js';
 import { dropOldLog } from './support/damage.js';
 import {
   backendDirectory,
@@ -322,6 +323,11 @@ async function fillUp(context: TestContext, sizeMib: number): Promise<void> {
   for (const key of acknowledged) assert.ok(present.has(key), `${key} was acknowledged`);
   assert.ok(kvs.every((kv) => kv.value.length === BIG_VALUE_BYTES));
   assert.ok(present.size <= acknowledged.length + WRITERS, 'there is more than was asked for');
+  // A member that has noticed in time has logged an alarm, which ends by itself.
+  await waitUntil('no alarm', async () => {
+    const { alarms } = await client.call(Maintenance.methods.alarm, {});
+    return alarms.length === 0;
+  });
   await client.put('after', 'the flood');
   client.close();
   await member.kill();
