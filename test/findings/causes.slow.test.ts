@@ -152,16 +152,37 @@ test('members are connected, but elect nobody', async () => {
   await finds([]);
 });
 
-test('a disk hangs, and its member stays behind', async () => {
-  const { cluster, finds, leader, follower } = await start();
+test('a disk hangs, and its member stays behind, but takes writes', async () => {
+  // The simulation also draws bounds that a single entry exceeds.
+  const server = { maxUnappliedBytes: 2 ** 23 };
+  const { cluster, finds, leader, follower } = await start({ server });
   follower.disk.hang();
   await cluster.put('k', leader);
-  assert.match(await finds(['disk_hangs'], follower), /writes wait here \| the WAL has waited/);
+  assert.match(
+    await finds(['disk_hangs'], follower),
+    /^3 of 3 members; one loss stops writes \| the WAL has waited/,
+  );
+  await cluster.put('k', follower);
   assert.match(await finds(['member_behind'], leader), RegExp(`${follower.name} lacks \\d+ entr`));
   follower.disk.heal();
   await finds([], follower);
   await finds([], leader);
 });
+
+for (const names of [['a'], ['a', 'b', 'c']]) {
+  test(`writes wait while every disk of ${names.length} hangs`, async () => {
+    const { cluster, finds, leader } = await start({ names });
+    for (const { disk } of cluster.machines) disk.hang();
+    const client = new SimClient(leader, cluster.scheduler);
+    const put = client.call(KV.methods.put, { key: Buffer.from('k') });
+    await cluster.run(3000);
+    assert.match(await finds(['disk_hangs'], leader), /; the disk hangs, so writes wait here \|/);
+    assert.equal(await Promise.race([put, 'waits']), 'waits');
+    for (const { disk } of cluster.machines) disk.heal();
+    await cluster.settle(put);
+    await finds([], leader);
+  });
+}
 
 test('a disk is slow', async () => {
   const { cluster, finds, put } = await start(ONE);
