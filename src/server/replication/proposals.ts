@@ -114,7 +114,7 @@ export class Proposals {
   /** When the first request of this turn arrived. */
   #turnStartMs = 0;
   #appliedTerm = 0;
-  /** Some of the collected requests have waited for a leader or for room, so their clients may have given up. */
+  /** Some of the collected requests have been held back, so their clients may have given up. */
   #haveWaited = false;
   readonly #sweeps: BusyInterval;
 
@@ -250,12 +250,12 @@ export class Proposals {
         // The reason is temporary, so keep the requests instead of refusing them.
         if (error instanceof ProposalDroppedError && error.isTemporary) {
           this.#gathered = [...dropped, ...this.#gathered];
-          this.#haveWaited = true;
-          return;
+          break;
         }
         for (const pending of dropped) this.#fail(pending, dropReason(error));
       }
     }
+    this.#haveWaited = this.#gathered.length > 0;
   }
 
   /** A write that nobody waits for could overwrite what its client has written since. It times out here. */
@@ -264,7 +264,6 @@ export class Proposals {
     this.#gathered = this.#gathered.filter(
       ({ startMs, call }) => startMs > startedBeforeMs && call?.isOver !== true,
     );
-    this.#haveWaited = false;
   }
 
   /** Returns whether Raft has taken them at once. */

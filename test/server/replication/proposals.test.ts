@@ -373,6 +373,21 @@ describe('when the leader is lost, Proposals', () => {
     assert.equal(proposedAt(2), 'a');
   });
 
+  for (const cause of ['a snapshot', 'its time limit']) {
+    it(`do not send an abandoned one that has waited behind it, when ${cause} ends that wait`, () => {
+      const { clock, proposals, submit, proposedAt } = afterElection();
+      const call = { isOver: false };
+      clock.advance(3000);
+      submit('b', 1, call);
+      submit('c');
+      assert.equal(proposedAt(1), 'a');
+      call.isOver = true;
+      if (cause === 'a snapshot') proposals.snapshotInstalled();
+      else clock.advance(5000);
+      assert.equal(proposedAt(1), 'ac');
+    });
+  }
+
   it('do not repeat what only a leader may propose', () => {
     const { raft, proposals, batches } = createProposals();
     proposals.proposeAsLeader(RequestKind.leaseRevoke, [LeaseRevokeRequest.encode({})], NOBODY);
