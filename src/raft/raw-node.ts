@@ -31,7 +31,7 @@ import {
   storageApply,
   storageApplyResponse,
 } from './ready.js';
-import { resumeAppends } from './replication.js';
+import { reachableIndex, resumeAppends } from './replication.js';
 import { type BasicStatus, basicStatus, type Status, status } from './status.js';
 import { step, tick } from './step.js';
 import { becomeFollower } from './transitions.js';
@@ -211,6 +211,11 @@ export class RawNode {
    */
   allowCampaigns(mayCampaign: boolean): void {
     this.#core.mayCampaign = mayCampaign;
+  }
+
+  /** Heartbeat responses pass this on, see {@link reachableIndex}. */
+  reportHungDisk(diskHangs: boolean): void {
+    this.#core.diskHangs = diskHangs;
   }
 
   /** Gives up the leadership without a successor. The others elect a new leader when the heartbeats stop. */
@@ -431,6 +436,11 @@ export class RawNode {
    */
   get visibleIndex(): number {
     return visibleIndex(this.#core);
+  }
+
+  /** On the leader, how far the others could commit under another one. */
+  get reachableIndex(): number {
+    return reachableIndex(this.#core);
   }
 
   /** The entries from `first` to `last`, which must exist; none if they are compacted. */

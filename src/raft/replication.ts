@@ -1,5 +1,6 @@
 import type { RaftCore } from './core.js';
 import { payloadsSizeBytes } from './entry-size.js';
+import { jointCommittedIndex } from './quorum/joint.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
 import { type Entry, formatNodeId, isEmptySnapshot, MessageType } from './types.js';
@@ -129,4 +130,17 @@ export function broadcastHeartbeat(core: RaftCore): void {
 export function maybeCommit(core: RaftCore): boolean {
   const index = Math.max(core.tracker.committedIndex(), committableAlone(core));
   return core.log.maybeCommit(index, core.term);
+}
+
+/**
+ * How far the followers could commit under another leader. One that needs a snapshot or evicted entries waits only for
+ * this leader's disk. One that is silent, or whose own disk hangs, could not elect another.
+ */
+export function reachableIndex({ id: leaderId, log, tracker }: RaftCore): number {
+  return jointCommittedIndex(tracker.voters, (id) => {
+    const progress = id === leaderId ? undefined : tracker.get(id);
+    if (progress === undefined || !progress.recentActive || !progress.diskWorks) return 0;
+    const waits = progress.state === ProgressState.snapshot || progress.next < log.firstIndex();
+    return waits ? log.lastIndex() : progress.match;
+  });
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, it, test } from 'node:test';
 import { MessageType, NO_NODE, ProposalDroppedError } from '../../src/raft/index.js';
 import { Cluster } from './support/cluster.js';
 import { bytes, LoneNode } from './support/lone-node.js';
@@ -104,4 +104,42 @@ test('removing the target ends the transfer; so does losing the leadership', () 
   other.raw.transferLeader(2n);
   other.step({ type: MessageType.append, from: 2n, term: 2, index: 1, logTerm: 1 });
   assert.equal(other.raw.basicStatus().leadTransferee, NO_NODE);
+});
+
+describe('what the others could commit under another leader', () => {
+  /** Member 2 has the log up to its end at entry 5, and member 3 lacks what has left the memory. */
+  function withEvictedLog() {
+    const hardState = { term: 1, vote: 0n, commit: 3 };
+    const node = new LoneNode({ raft: { checkQuorum: true }, terms: [1, 1, 1], hardState });
+    node.becomeLeader();
+    node.raw.propose([bytes('a')]);
+    node.ack(2n, 5);
+    node.storage.evict(3);
+    node.step({
+      type: MessageType.appendResponse,
+      from: 3n,
+      term: 2,
+      reject: true,
+      index: 3,
+      rejectHint: 1,
+    });
+    const reachAfter = (from: bigint, reject: boolean) => {
+      node.step({ type: MessageType.heartbeatResponse, from, term: 2, reject });
+      return node.raw.reachableIndex;
+    };
+    assert.deepEqual([reachAfter(2n, false), reachAfter(3n, false)], [0, 5]);
+    return { node, reachAfter };
+  }
+
+  it('counts a member that waits for evicted entries, and none whose disk hangs', () => {
+    const { reachAfter } = withEvictedLog();
+    for (const id of [2n, 3n])
+      assert.deepEqual([reachAfter(id, true), reachAfter(id, false)], [0, 5]);
+  });
+
+  it('counts no silent member', () => {
+    const { node, reachAfter } = withEvictedLog();
+    node.tick(10);
+    assert.deepEqual([reachAfter(3n, false), reachAfter(2n, false)], [0, 5]);
+  });
 });

@@ -12,7 +12,8 @@ import {
   WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { RaftCore } from '../../src/raft/core.js';
-import { MessageType } from '../../src/raft/index.js';
+import { MessageType, RawNode } from '../../src/raft/index.js';
+import { ReadOnlyQueue } from '../../src/raft/read-only.js';
 import { Inflights } from '../../src/raft/tracker/inflights.js';
 import { Progress } from '../../src/raft/tracker/progress.js';
 import { Backlog } from '../../src/server/backlog.js';
@@ -35,6 +36,13 @@ const SELDOM = {
   checkpointDueBytes: MIB,
   walSegmentBytes: MIB,
   scrubIntervalMs: 0,
+};
+/** A member that misses a second of writes needs a snapshot. */
+const SHORT_LOG = {
+  snapshotCount: 20,
+  snapshotCatchupEntries: 1,
+  walSegmentBytes: 2048,
+  maxWals: 1,
 };
 const key = Buffer.from('key');
 const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
@@ -303,8 +311,31 @@ test('reads go on when the third member is silent and a follower with a hung dis
     assert.equal((await cluster.settle(at(machine).call(KV.methods.range, { key }))).count, 0);
 });
 
+trap(
+  'a read does not miss a write that a member has shown before it fell silent',
+  {
+    'it trusts the commit index': instead(ReadOnlyQueue.prototype, 'durableSince', {
+      value: () => 1,
+    }),
+  },
+  async () => {
+    const { cluster, leader, follower, third, at } = await start();
+    const { memberId } = serverOf(third);
+    const countAt = async (machine: SimMachine, serializable: boolean) =>
+      (await cluster.settle(at(machine).call(KV.methods.range, { key, serializable }))).count;
+    follower.disk.hang();
+    cluster.network.loses = ({ from }) => from === memberId;
+    const put = at(follower).call(KV.methods.put, { key });
+    await cluster.run(50);
+    assert.equal(await countAt(third, true), 1);
+    cluster.scheduler.after(2000, () => follower.disk.heal());
+    assert.equal(await countAt(leader, false), 1);
+    await cluster.settle(put);
+  },
+);
+
 test('a follower whose disk hangs, and that needs a snapshot, leaves service and returns', async () => {
-  const { cluster, leader, follower, load } = await start({ snapshotCount: 20 });
+  const { cluster, leader, follower, load } = await start(SHORT_LOG);
   const { memberId } = serverOf(follower);
   follower.disk.hang();
   await load(2000, () => [follower]);
@@ -317,6 +348,71 @@ test('a follower whose disk hangs, and that needs a snapshot, leaves service and
   await cluster.until(() => !serverOf(follower).isOutOfService);
   assert.equal(serverOf(follower).store.revision, serverOf(leader).store.revision);
 });
+
+const WAITS_FOR_COMMIT = instead(RawNode.prototype, 'reachableIndex', { get: () => 0 });
+
+trap(
+  'a leader whose disk hangs hands over when a member returns that needs a snapshot',
+  { 'it waits for a commit': WAITS_FOR_COMMIT },
+  async () => {
+    const { cluster, leader, follower, third, at, load } = await start(SHORT_LOG);
+    follower.kill();
+    await load(3000, () => [third]);
+    // A snapshot has to wait until this write is in the store.
+    await cluster.settle(at(leader).call(KV.methods.put, { key }));
+    leader.disk.hang();
+    await cluster.run(3000);
+    assert.ok(serverOf(leader).isLeader);
+    follower.start();
+    await cluster.until(() => follower.server?.hasRecentLeader === true);
+    assert.ok((await load(1000, () => [leader, third])).longestMs < 1000);
+    await cluster.until(() => follower.service !== undefined);
+  },
+);
+
+/** The follower needs a snapshot and its disk hangs. Then the leader's disk hangs too. */
+async function startWithTwoHungDisks(server: Partial<ServerOptions> = {}) {
+  const scene = await start({ ...SHORT_LOG, ...server });
+  const { cluster, leader, follower, third, at, load } = scene;
+  const { memberId } = serverOf(follower);
+  follower.disk.hang();
+  await load(20, () => [third]);
+  cluster.network.loses = ({ to }) => to === memberId;
+  await load(3000, () => [third]);
+  await cluster.settle(at(leader).call(KV.methods.put, { key }));
+  leader.disk.hang();
+  await cluster.run(200);
+  cluster.network.healAll();
+  return scene;
+}
+
+trap(
+  'a leader whose disk hangs stays for reads, until that of the member that needs a snapshot works',
+  {
+    'it hands over at once': instead(RawNode.prototype, 'reportHungDisk', { value() {} }),
+    'it waits for a commit': WAITS_FOR_COMMIT,
+  },
+  async () => {
+    const { cluster, follower, third, at, load } = await startWithTwoHungDisks();
+    await cluster.run(15_000);
+    assert.equal((await cluster.settle(at(third).call(KV.methods.range, { key }))).count, 1);
+    follower.disk.heal();
+    assert.ok((await load(1000, () => [third])).longestMs < 1000);
+  },
+);
+
+trap(
+  'a leader whose disk hangs steps down if its successor has no memory for the end of the log',
+  { 'it only offers': instead(RaftDriver.prototype, 'stepDown', { value() {} }) },
+  async () => {
+    const { follower, third, load } = await startWithTwoHungDisks({
+      maxUnappliedBytes: 10_000,
+    });
+    await load(1000, () => [third], 1000);
+    follower.disk.heal();
+    assert.ok((await load(1000, () => [third])).longestMs < 4000);
+  },
+);
 
 test('small writes count with the memory that each append takes', async () => {
   const { follower, load } = await start({ maxUnappliedBytes: MIB });

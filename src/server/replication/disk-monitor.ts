@@ -41,6 +41,7 @@ export interface DiskMonitorDependencies {
     | 'isLeader'
     | 'hasStandIn'
     | 'committedIndex'
+    | 'reachableIndex'
     | 'lastIndex'
     | 'matchIndex'
     | 'proposeNothing'
@@ -94,6 +95,8 @@ class Stall {
  * 2. A leader offers its leadership to the others in turn, the one with the longest log first. If its WAL hangs, it
  *    does so only while they commit entries without it, and proposes an empty one to find that out. With a witness it
  *    steps down at once, so that the other member goes on alone.
+ * 3. The others cannot commit while one of them waits for a snapshot from this disk. Then the leader makes one offer, and
+ *    steps down if that fails: without commits, the successor may have no memory for the end of the log.
  *
  * A leader that nobody can replace remains leader: reads are still served, and writes as soon as the disk works again.
  */
@@ -133,25 +136,31 @@ export class DiskMonitor {
   }
 
   #releaseLeadership(logHangs: boolean): void {
-    const { driver, logger } = this.#dependencies;
+    const { driver } = this.#dependencies;
     if (--this.#offers.ticksToNext > 0) return;
     const durableIndex = driver.matchIndex(this.#options.memberId) ?? 0;
     const knownIndex = Math.max(durableIndex, this.#offers.committedIndex);
-    if (logHangs && driver.hasStandIn) {
-      logger.warn('stepped down: the disk hangs, and the other member can go on alone');
-      driver.stepDown();
-    } else if (!logHangs || driver.committedIndex > knownIndex) this.#offerLeadership();
-    else if (driver.lastIndex === knownIndex) driver.proposeNothing();
+    if (logHangs && driver.hasStandIn) this.#stepDown('the other member can go on alone');
+    else if (!logHangs || driver.committedIndex > knownIndex) this.#offerLeadership();
+    else if (driver.reachableIndex > knownIndex) {
+      if (this.#offers.count === 0) this.#offerLeadership(1);
+      else this.#stepDown('another member waits for it');
+    } else if (driver.lastIndex === knownIndex) driver.proposeNothing();
   }
 
-  #offerLeadership(): void {
+  #stepDown(reason: string): void {
+    this.#dependencies.logger.warn(`stepped down: the disk hangs, and ${reason}`);
+    this.#dependencies.driver.stepDown();
+  }
+
+  #offerLeadership(timeoutsToNext = ELECTION_TIMEOUTS_PER_TRANSFER): void {
     const { driver, cluster, logger } = this.#dependencies;
     const { memberId, electionTicks } = this.#options;
     const { count } = this.#offers;
     const successors = successorsOf(memberId, cluster, driver);
     const successor = successors[count % successors.length];
     if (successor === undefined) return;
-    const ticksToNext = ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks;
+    const ticksToNext = timeoutsToNext * electionTicks;
     this.#offers = { count: count + 1, ticksToNext, committedIndex: driver.committedIndex };
     logger.warn('transferring the leadership, because the disk hangs', {
       'transferee-member-id': formatNodeId(successor),

@@ -181,6 +181,11 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#node.visibleIndex;
   }
 
+  /** See {@link RawNode.reachableIndex}. */
+  get reachableIndex(): number {
+    return this.#node.reachableIndex;
+  }
+
   entries(first: number, last: number): readonly Entry[] {
     return this.#node.entries(first, last);
   }
@@ -373,6 +378,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     if (isAllowed) this.#bans.delete(ban);
     else this.#bans.add(ban);
     this.#node.allowCampaigns(this.mayCampaign);
+    this.#node.reportHungDisk(this.#bans.has('disk hangs'));
   }
 
   get mayCampaign(): boolean {

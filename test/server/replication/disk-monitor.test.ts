@@ -14,6 +14,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
   const state = {
     isLeader: true,
     committedIndex: 5,
+    reachableIndex: 0,
     lastIndex: 5,
     matches: [5, ...others],
     writingSinceMs: undefined as number | undefined,
@@ -48,6 +49,9 @@ function createMember(others: readonly [number, number] = [5, 5]) {
         },
         get committedIndex() {
           return state.committedIndex;
+        },
+        get reachableIndex() {
+          return state.reachableIndex;
         },
         get lastIndex() {
           return state.lastIndex;
@@ -115,6 +119,16 @@ describe('a log whose write hangs', () => {
     beginWrite();
     clock.advance(1500);
     assert.deepEqual(calls(), ['may not campaign', 'hold leases', 'step down']);
+  });
+
+  it('has it make one offer and then step down, if the others wait only for its disk', () => {
+    const { clock, state, calls, beginWrite } = createMember([7, 1]);
+    Object.assign(state, { lastIndex: 8, reachableIndex: 7 });
+    beginWrite();
+    clock.advance(2000);
+    assert.deepEqual(calls().slice(2), ['hand over to 2']);
+    clock.advance(100);
+    assert.deepEqual(calls(), ['step down']);
   });
 
   it('has it ask the others by an entry if there is none on its way', () => {
