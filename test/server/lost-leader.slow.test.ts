@@ -162,6 +162,21 @@ trap(
   },
 );
 
+test('a write that waits for room at its member is dropped when its client gives up', async () => {
+  const cluster = await SimCluster.serving({ names: ['a'] });
+  const client = new SimClient(cluster.a, cluster.scheduler);
+  const key = Buffer.from('abandoned');
+  cluster.a.disk.freeBytes = LEAVES_FREE_BYTES.deletion + 2 ** 20;
+  await cluster.run(2100);
+  await assert.rejects(
+    cluster.settle(client.call(KV.methods.put, { key }, { timeoutMs: 10 })),
+    /deadline/,
+  );
+  cluster.a.disk.heal();
+  await cluster.run(5000);
+  assert.equal((await cluster.settle(client.call(KV.methods.range, { key }))).count, 0);
+});
+
 trap(
   'a write times out if its leader has not said that it honours stamps',
   {

@@ -15,7 +15,7 @@ import { encodeInBothForms, type KindWithLegacyForm } from './legacy-entries.js'
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';
-import type { Write, WriteRoom } from './write-room.js';
+import type { ClientCall, Write, WriteRoom } from './write-room.js';
 
 /** Called once with the result of a request, or with the error. */
 export type ProposalCallback = (error: Error | null, result: ApplyResult | undefined) => void;
@@ -85,11 +85,6 @@ export interface PendingRequest {
   /** The only term in which it can be in the log. 0 if it is not sent, is applied, or if that is not known. */
   term: number;
   call: ClientCall | undefined;
-}
-
-/** The call in which a request has arrived. It is over when its client has given up. */
-export interface ClientCall {
-  readonly isOver?: boolean;
 }
 
 const NO_ENTRY = new Uint8Array(0);
@@ -258,12 +253,15 @@ export class Proposals {
     this.#haveWaited = this.#gathered.length > 0;
   }
 
-  /** A write that nobody waits for could overwrite what its client has written since. It times out here. */
+  /** A write that nobody waits for could overwrite what its client has written since. */
   #dropAbandoned(): void {
-    const startedBeforeMs = this.#dependencies.scope.nowMs() - this.#options.timeoutMs;
-    this.#gathered = this.#gathered.filter(
-      ({ startMs, call }) => startMs > startedBeforeMs && call?.isOver !== true,
-    );
+    const { scope, timeouts } = this.#dependencies;
+    const startedBeforeMs = scope.nowMs() - this.#options.timeoutMs;
+    const isAbandoned = ({ startMs, call }: PendingRequest): boolean =>
+      startMs <= startedBeforeMs || call?.isOver === true;
+    const abandoned = this.#gathered.filter(isAbandoned);
+    this.#gathered = this.#gathered.filter((pending) => !isAbandoned(pending));
+    for (const pending of abandoned) this.#fail(pending, timeouts.error(pending.startMs));
   }
 
   /** Returns whether Raft has taken them at once. */
@@ -284,6 +282,7 @@ export class Proposals {
     return {
       entry: pending.entry,
       untilMs: pending.startMs + this.#options.timeoutMs,
+      call: pending.call,
       sent(term) {
         pending.term = term;
       },

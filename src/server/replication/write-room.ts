@@ -1,3 +1,8 @@
+/** The call in which a request has arrived. It is over when its client has given up. */
+export interface ClientCall {
+  readonly isOver?: boolean;
+}
+
 /** An entry that is not in the log yet. */
 export interface Write {
   readonly entry: Uint8Array;
@@ -5,6 +10,7 @@ export interface Write {
   readonly untilMs: number;
   /** The stamp of another member's proposal, which that member repeats in a later term; 0 if it has none. */
   readonly onlyInTerm?: number;
+  readonly call?: ClientCall | undefined;
   /** Called when Raft has taken it, with `RawNode.proposalTerm`. */
   readonly sent?: (term: number) => void;
   /** Answers its client, if that is one of this member. */

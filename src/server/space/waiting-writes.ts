@@ -84,6 +84,10 @@ export class WaitingWrites implements WriteRoom {
     let promisedBytes = 0;
     const reason = this.#verdict.explanation;
     for (const write of writes) {
+      if (write.call?.isOver === true) {
+        write.refuse?.(new EtcdError('Timeout'));
+        continue;
+      }
       const verdict = batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason) : 'wait';
       if (verdict === 'go' || (verdict === 'full' && this.#isLeftToLog(write))) {
         const sizeBytes = driver.isLeader ? write.cost.sizeBytes : 0;

@@ -179,6 +179,21 @@ describe('Proposals', () => {
     );
   });
 
+  it('that are dropped give up their share of the limits', () => {
+    const { clock, proposals, results, submit } = createProposals({
+      propose: () => {
+        throw new ProposalDroppedError('no-leader');
+      },
+    });
+    const call = { isOver: false };
+    for (const name of ['a', 'b', 'c']) submit(name, 1, call);
+    clock.runImmediates();
+    call.isOver = true;
+    proposals.flush();
+    submit('d');
+    assert.deepEqual([results.length, proposals.waitingCount], [3, 1]);
+  });
+
   it('wait for a leader', () => {
     let hasLeader = false;
     const { clock, proposals, batches, results, submit, pendingOf, applied } = createProposals({
