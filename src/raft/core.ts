@@ -54,8 +54,8 @@ export class RaftCore {
   electionElapsed = 0;
   /** False while this member could not work as the leader. It may still vote. */
   mayCampaign = true;
-  /** The owner has seen that a write does not end. */
-  diskHangs = false;
+  /** See `RawNode.reportStarved`. */
+  isStarved = false;
   /** Only in a configuration of two voters that has a witness. */
   witness: WitnessState | undefined;
 

@@ -231,7 +231,7 @@ function handleHeartbeat(core: RaftCore, message: Message): void {
     index: durableStamp(core),
     commit: receiptOf(core),
     // etcd and kvorum up to 0.4.0 neither set nor read this field of a heartbeat response.
-    reject: core.diskHangs,
+    reject: core.isStarved,
   });
 }
 

@@ -204,7 +204,7 @@ function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: M
   heardFrom(core, progress);
   noteFollower(core, response);
   handleReceipt(core, progress, response);
-  progress.diskWorks = !response.reject;
+  progress.isStarved = response.reject;
   progress.appendPaused = false;
   // A probed follower gets an append even if it lacks no entries: its response ends the probe.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {

@@ -213,9 +213,9 @@ export class RawNode {
     this.#core.mayCampaign = mayCampaign;
   }
 
-  /** Heartbeat responses pass this on, see {@link reachableIndex}. */
-  reportHungDisk(diskHangs: boolean): void {
-    this.#core.diskHangs = diskHangs;
+  /** Sets whether this follower waits for committed entries that it could store. Its heartbeat responses pass that on. */
+  reportStarved(isStarved: boolean): void {
+    this.#core.isStarved = isStarved;
   }
 
   /** Gives up the leadership without a successor. The others elect a new leader when the heartbeats stop. */
@@ -439,8 +439,8 @@ export class RawNode {
   }
 
   /** On the leader, how far the others could commit under another one. */
-  get reachableIndex(): number {
-    return reachableIndex(this.#core);
+  reachableIndex(isSnapshotHeldUp: (id: NodeId) => boolean): number {
+    return reachableIndex(this.#core, isSnapshotHeldUp);
   }
 
   /** The entries from `first` to `last`, which must exist; none if they are compacted. */

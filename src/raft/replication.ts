@@ -3,7 +3,7 @@ import { payloadsSizeBytes } from './entry-size.js';
 import { jointCommittedIndex } from './quorum/joint.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
-import { type Entry, formatNodeId, isEmptySnapshot, MessageType } from './types.js';
+import { type Entry, formatNodeId, isEmptySnapshot, MessageType, type NodeId } from './types.js';
 import { committableAlone } from './witness/quorum.js';
 
 /** The messages that a leader sends: appends, snapshots, heartbeats (Raft paper §5.3, §7). */
@@ -95,7 +95,8 @@ export function broadcastAppend(core: RaftCore): void {
 
 /**
  * Sends a new commit index to the followers that may not reach it by an announcement: their disks may hang. One that keeps up
- * can wait for the next commit, if that is due. At 200 writes a second and 30 ms, this saves a tenth of the messages.
+ * can wait for the next commit, if the log has uncommitted entries. At 200 writes a second and a round trip of 30 ms, this
+ * saves a tenth of the messages.
  */
 export function broadcastCommit(core: RaftCore): void {
   const { committed } = core.log;
@@ -133,14 +134,18 @@ export function maybeCommit(core: RaftCore): boolean {
 }
 
 /**
- * How far the followers could commit under another leader. One that needs a snapshot or evicted entries waits only for
- * this leader's disk. One that is silent, or whose own disk hangs, could not elect another.
+ * How far the followers could commit under another leader. One that waits only for this leader's disk, for a snapshot or
+ * for evicted entries, would get the whole log. One that is silent, or has entries that are not on its disk, does not count.
  */
-export function reachableIndex({ id: leaderId, log, tracker }: RaftCore): number {
+export function reachableIndex(core: RaftCore, isSnapshotHeldUp: (id: NodeId) => boolean): number {
+  const { log, tracker } = core;
   return jointCommittedIndex(tracker.voters, (id) => {
-    const progress = id === leaderId ? undefined : tracker.get(id);
-    if (progress === undefined || !progress.recentActive || !progress.diskWorks) return 0;
-    const waits = progress.state === ProgressState.snapshot || progress.next < log.firstIndex();
-    return waits ? log.lastIndex() : progress.match;
+    const progress = id === core.id ? undefined : tracker.get(id);
+    if (progress === undefined || !progress.recentActive) return 0;
+    const { state, next, match, received, isStarved } = progress;
+    const isHeldUp =
+      state === ProgressState.snapshot ? isSnapshotHeldUp(id) : next < log.firstIndex();
+    if (isStarved && isHeldUp) return log.lastIndex();
+    return received > match ? 0 : match;
   });
 }

@@ -146,6 +146,11 @@ export class PeerLink {
     this.#transport.send(others ?? messages);
   }
 
+  /** See {@link OutgoingSnapshots.isHeldUp}. */
+  isSnapshotHeldUp(id: NodeId): boolean {
+    return this.#outgoing.isHeldUp(id);
+  }
+
   #receive(messages: readonly Message[]): void {
     if (this.#takesPart) this.deliver(this.#guard?.admit(messages) ?? messages);
   }

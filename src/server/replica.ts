@@ -34,6 +34,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
+import { Starvation } from './replication/starvation.js';
 import { type ServiceCause, ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
@@ -182,7 +183,14 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const timing = { memberId, tickMs, electionTicks, timeoutMs: requestTimeoutMs(options) };
     const backlog = new Backlog(timing, { backend, metrics, service, driver });
     this.backlog = backlog;
-    this.#diskMonitor = new DiskMonitor(timing, { ...parts, clock: scope, backlog });
+    const starvation = new Starvation(electionTicks, { ...parts, room });
+    this.#diskMonitor = new DiskMonitor(timing, {
+      ...parts,
+      clock: scope,
+      backlog,
+      starvation,
+      peers,
+    });
     this.#heartbeatMonitor = new HeartbeatMonitor(
       { tickMs },
       { clock: scope, logger: this.#logger, driver, cluster, metrics },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
-import { MessageType, NO_NODE, ProposalDroppedError } from '../../src/raft/index.js';
+import { type Message, MessageType, NO_NODE, ProposalDroppedError } from '../../src/raft/index.js';
 import { Cluster } from './support/cluster.js';
 import { bytes, LoneNode } from './support/lone-node.js';
 
@@ -110,7 +110,11 @@ describe('what the others could commit under another leader', () => {
   /** Member 2 has the log up to its end at entry 5, and member 3 lacks what has left the memory. */
   function withEvictedLog() {
     const hardState = { term: 1, vote: 0n, commit: 3 };
-    const node = new LoneNode({ raft: { checkQuorum: true }, terms: [1, 1, 1], hardState });
+    const node = new LoneNode({
+      raft: { checkQuorum: true, appliesAhead: true },
+      terms: [1, 1, 1],
+      hardState,
+    });
     node.becomeLeader();
     node.raw.propose([bytes('a')]);
     node.ack(2n, 5);
@@ -123,23 +127,27 @@ describe('what the others could commit under another leader', () => {
       index: 3,
       rejectHint: 1,
     });
-    const reachAfter = (from: bigint, reject: boolean) => {
-      node.step({ type: MessageType.heartbeatResponse, from, term: 2, reject });
-      return node.raw.reachableIndex;
+    const reachAfter = (from: bigint, fields: Partial<Message> = {}) => {
+      node.step({ type: MessageType.heartbeatResponse, from, term: 2, ...fields });
+      return node.raw.reachableIndex(() => false);
     };
-    assert.deepEqual([reachAfter(2n, false), reachAfter(3n, false)], [0, 5]);
     return { node, reachAfter };
   }
 
-  it('counts a member that waits for evicted entries, and none whose disk hangs', () => {
+  it('counts a member that waits for evicted entries only if it says that it could store them', () => {
     const { reachAfter } = withEvictedLog();
-    for (const id of [2n, 3n])
-      assert.deepEqual([reachAfter(id, true), reachAfter(id, false)], [0, 5]);
+    assert.deepEqual([reachAfter(3n), reachAfter(3n, { reject: true })], [0, 5]);
+  });
+
+  it('counts no member that has entries only in memory', () => {
+    const { node, reachAfter } = withEvictedLog();
+    node.raw.propose([bytes('b')]);
+    assert.deepEqual([reachAfter(3n, { reject: true }), reachAfter(2n, { commit: 6 })], [5, 0]);
   });
 
   it('counts no silent member', () => {
     const { node, reachAfter } = withEvictedLog();
     node.tick(10);
-    assert.deepEqual([reachAfter(3n, false), reachAfter(2n, false)], [0, 5]);
+    assert.deepEqual([reachAfter(3n, { reject: true }), reachAfter(2n)], [0, 5]);
   });
 });

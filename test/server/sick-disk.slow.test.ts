@@ -12,40 +12,22 @@ import {
   WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { RaftCore } from '../../src/raft/core.js';
-import { MessageType, RawNode } from '../../src/raft/index.js';
+import { MessageType } from '../../src/raft/index.js';
 import { ReadOnlyQueue } from '../../src/raft/read-only.js';
 import { Inflights } from '../../src/raft/tracker/inflights.js';
 import { Progress } from '../../src/raft/tracker/progress.js';
 import { Backlog } from '../../src/server/backlog.js';
-import type { ServerOptions } from '../../src/server/index.js';
 import { DurableLog } from '../../src/server/replication/durable-log.js';
 import { RaftDriver } from '../../src/server/replication/raft-driver.js';
 import { UnappliedBytes } from '../../src/server/replication/unapplied-bytes.js';
 import { Backend } from '../../src/storage/backend/index.js';
-import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { instead } from '../sim/planted/plant.js';
 import { SERVES_AT_ONCE, STORE_IS_AHEAD } from '../sim/planted/service.js';
 import { trap } from '../sim/planted/trap.js';
-import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
+import { SimCluster } from '../start/sim-cluster.js';
+import { key, MIB, SHORT_LOG, serverOf, start } from './sick-scene.js';
 
-const MIB = 2 ** 20;
-/** Upkeep at the usual pace, so that long scenes are quick. */
-const SELDOM = {
-  snapshotCount: 500,
-  checkpointDueBytes: MIB,
-  walSegmentBytes: MIB,
-  scrubIntervalMs: 0,
-};
-/** A member that misses a second of writes needs a snapshot. */
-const SHORT_LOG = {
-  snapshotCount: 20,
-  snapshotCatchupEntries: 1,
-  walSegmentBytes: 2048,
-  maxWals: 1,
-};
-const key = Buffer.from('key');
-const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
 const reportOf = (machine: SimMachine) =>
   new Findings({ server: serverOf(machine), logger: silentLogger }).report();
 const findingsOf = (machine: SimMachine) => reportOf(machine).findings;
@@ -61,35 +43,6 @@ const NOTHING_WAITS = instead(DurableLog.prototype, 'begin', {
     begin.call(this, last + 1, last);
   },
 });
-
-async function start(server: Partial<ServerOptions> = {}, rest: SimClusterOptions = {}) {
-  const usual = { electionTicks: 10, preVote: true, maxUnappliedBytes: 8 * MIB, ...SELDOM };
-  const cluster = await SimCluster.serving({ ...rest, server: { ...usual, ...server } });
-  await cluster.run(2000);
-  const { machines, scheduler } = cluster;
-  const [leader, follower, third] = machines.toSorted(
-    (a, b) => Number(b.server?.isLeader) - Number(a.server?.isLeader),
-  ) as [SimMachine, SimMachine, SimMachine];
-  const at = (machine: SimMachine) => new SimClient(machine, scheduler);
-  /** Writes and reads every 20 ms, at the members that `targets` names then. Resolves to the times that the calls took. */
-  async function load(durationMs: number, targets: () => SimMachine[], sizeBytes = 10) {
-    const calls: Promise<number>[] = [];
-    for (let passedMs = 0; passedMs < durationMs; passedMs += 20) {
-      const startMs = scheduler.nowMs;
-      for (const client of targets().map(at)) {
-        const put = client.call(KV.methods.put, { key, value: Buffer.alloc(sizeBytes) });
-        for (const call of [put, client.call(KV.methods.range, { key, keysOnly: true })]) {
-          calls.push(call.then(() => scheduler.nowMs - startMs).catch(() => Infinity));
-        }
-      }
-      await cluster.run(20);
-    }
-    const tookMs = (await cluster.settle(Promise.all(calls))).sort((a, b) => a - b);
-    return { medianMs: tookMs[tookMs.length >> 1] ?? 0, longestMs: tookMs.at(-1) ?? 0 };
-  }
-  const serving = () => machines.filter(({ server }) => server?.isOutOfService === false);
-  return { cluster, leader, follower, third, at, load, serving };
-}
 
 for (const role of ['leader', 'follower'] as const) {
   test(`a ${role} whose flushes take 300 ms answers as soon as the others`, async () => {
@@ -348,71 +301,6 @@ test('a follower whose disk hangs, and that needs a snapshot, leaves service and
   await cluster.until(() => !serverOf(follower).isOutOfService);
   assert.equal(serverOf(follower).store.revision, serverOf(leader).store.revision);
 });
-
-const WAITS_FOR_COMMIT = instead(RawNode.prototype, 'reachableIndex', { get: () => 0 });
-
-trap(
-  'a leader whose disk hangs hands over when a member returns that needs a snapshot',
-  { 'it waits for a commit': WAITS_FOR_COMMIT },
-  async () => {
-    const { cluster, leader, follower, third, at, load } = await start(SHORT_LOG);
-    follower.kill();
-    await load(3000, () => [third]);
-    // A snapshot has to wait until this write is in the store.
-    await cluster.settle(at(leader).call(KV.methods.put, { key }));
-    leader.disk.hang();
-    await cluster.run(3000);
-    assert.ok(serverOf(leader).isLeader);
-    follower.start();
-    await cluster.until(() => follower.server?.hasRecentLeader === true);
-    assert.ok((await load(1000, () => [leader, third])).longestMs < 1000);
-    await cluster.until(() => follower.service !== undefined);
-  },
-);
-
-/** The follower needs a snapshot and its disk hangs. Then the leader's disk hangs too. */
-async function startWithTwoHungDisks(server: Partial<ServerOptions> = {}) {
-  const scene = await start({ ...SHORT_LOG, ...server });
-  const { cluster, leader, follower, third, at, load } = scene;
-  const { memberId } = serverOf(follower);
-  follower.disk.hang();
-  await load(20, () => [third]);
-  cluster.network.loses = ({ to }) => to === memberId;
-  await load(3000, () => [third]);
-  await cluster.settle(at(leader).call(KV.methods.put, { key }));
-  leader.disk.hang();
-  await cluster.run(200);
-  cluster.network.healAll();
-  return scene;
-}
-
-trap(
-  'a leader whose disk hangs stays for reads, until that of the member that needs a snapshot works',
-  {
-    'it hands over at once': instead(RawNode.prototype, 'reportHungDisk', { value() {} }),
-    'it waits for a commit': WAITS_FOR_COMMIT,
-  },
-  async () => {
-    const { cluster, follower, third, at, load } = await startWithTwoHungDisks();
-    await cluster.run(15_000);
-    assert.equal((await cluster.settle(at(third).call(KV.methods.range, { key }))).count, 1);
-    follower.disk.heal();
-    assert.ok((await load(1000, () => [third])).longestMs < 1000);
-  },
-);
-
-trap(
-  'a leader whose disk hangs steps down if its successor has no memory for the end of the log',
-  { 'it only offers': instead(RaftDriver.prototype, 'stepDown', { value() {} }) },
-  async () => {
-    const { follower, third, load } = await startWithTwoHungDisks({
-      maxUnappliedBytes: 10_000,
-    });
-    await load(1000, () => [third], 1000);
-    follower.disk.heal();
-    assert.ok((await load(1000, () => [third])).longestMs < 4000);
-  },
-);
 
 test('small writes count with the memory that each append takes', async () => {
   const { follower, load } = await start({ maxUnappliedBytes: MIB });

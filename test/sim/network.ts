@@ -236,7 +236,7 @@ interface KnownPeer {
 }
 
 /** Raft's messages in the form they have on the wire, without the wire. */
-class SimTransport implements RaftTransport {
+export class SimTransport implements RaftTransport {
   readonly #host: string;
   readonly #options: PeerTransportOptions;
   readonly #handlers: PeerHandlers;

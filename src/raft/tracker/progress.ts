@@ -47,8 +47,8 @@ export class Progress {
   isSilent = false;
   /** The follower's last receipt, see `receipts.ts`. Unlike `match`, it may be lost again. */
   received = 0;
-  /** There is a heartbeat response, and the last one has not reported a hung disk. */
-  diskWorks = false;
+  /** Its last heartbeat response has said that it lacks committed entries, and could store them. */
+  isStarved = false;
   readonly inflights: Inflights;
   /** The highest commit index sent to the follower. */
   #sentCommit = 0;
@@ -71,7 +71,7 @@ export class Progress {
     copy.announced = this.announced;
     copy.knowsAnnouncements = this.knowsAnnouncements;
     copy.received = this.received;
-    copy.diskWorks = this.diskWorks;
+    copy.isStarved = this.isStarved;
     copy.lags = this.lags;
     copy.isSilent = this.isSilent;
     copy.#sentCommit = this.#sentCommit;

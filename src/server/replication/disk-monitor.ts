@@ -36,6 +36,8 @@ export interface DiskMonitorDependencies {
   readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
   /** Is told at each tick whether a write has lasted since the one before. */
   readonly backlog: { tick(isWriteSlow: boolean): void };
+  readonly starvation: { tick(diskHangs: boolean): void };
+  readonly peers: { isSnapshotHeldUp(id: NodeId): boolean };
   readonly driver: Pick<
     RaftDriver,
     | 'isLeader'
@@ -95,8 +97,9 @@ class Stall {
  * 2. A leader offers its leadership to the others in turn, the one with the longest log first. If its WAL hangs, it
  *    does so only while they commit entries without it, and proposes an empty one to find that out. With a witness it
  *    steps down at once, so that the other member goes on alone.
- * 3. The others cannot commit while one of them waits for a snapshot from this disk. Then the leader makes one offer, and
- *    steps down if that fails: without commits, the successor may have no memory for the end of the log.
+ * 3. The others cannot commit while one of them waits for a snapshot or for old entries from this disk. Then the leader
+ *    tests them with an entry, makes an offer, and steps down, an election timeout apart. A transfer alone is not enough:
+ *    it needs the whole log on the successor, which has only so much memory for uncommitted entries.
  *
  * A leader that nobody can replace remains leader: reads are still served, and writes as soon as the disk works again.
  */
@@ -107,6 +110,8 @@ export class DiskMonitor {
   readonly #store: Stall;
   /** The offers of the leadership during this hang, and the commit index at the last. */
   #offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
+  /** How many of the steps in 3. it has taken during this hang. */
+  #givingWayCount = 0;
 
   constructor(options: DiskMonitorOptions, dependencies: DiskMonitorDependencies) {
     const { tickMs, electionTicks } = options;
@@ -122,7 +127,7 @@ export class DiskMonitor {
   }
 
   #tick(): void {
-    const { clock, logger, metrics, driver, lessor, backlog } = this.#dependencies;
+    const { clock, logger, metrics, driver, lessor, backlog, starvation } = this.#dependencies;
     const [logHung, hung] = [metrics.logHungMs > 0, diskHangs(metrics)];
     metrics.logHungMs = this.#log.tick(clock.nowMs(), logger);
     metrics.storeHungMs = this.#store.tick(clock.nowMs(), logger);
@@ -130,22 +135,33 @@ export class DiskMonitor {
     if (hangs !== hung) driver.allowCampaigns(!hangs, 'disk hangs');
     if (logHangs && !logHung) lessor.hold();
     if (logHung && !logHangs) lessor.resume();
-    if (!hangs) this.#offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-    else if (driver.isLeader) this.#releaseLeadership(logHangs);
+    if (hangs && driver.isLeader) this.#releaseLeadership(logHangs);
+    if (!hangs) {
+      this.#offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
+      this.#givingWayCount = 0;
+    }
+    starvation.tick(hangs);
     backlog.tick(this.#log.ticks + this.#store.ticks > 0);
   }
 
   #releaseLeadership(logHangs: boolean): void {
-    const { driver } = this.#dependencies;
+    const { driver, peers } = this.#dependencies;
     if (--this.#offers.ticksToNext > 0) return;
     const durableIndex = driver.matchIndex(this.#options.memberId) ?? 0;
     const knownIndex = Math.max(durableIndex, this.#offers.committedIndex);
     if (logHangs && driver.hasStandIn) this.#stepDown('the other member can go on alone');
     else if (!logHangs || driver.committedIndex > knownIndex) this.#offerLeadership();
-    else if (driver.reachableIndex > knownIndex) {
-      if (this.#offers.count === 0) this.#offerLeadership(1);
-      else this.#stepDown('another member waits for it');
-    } else if (driver.lastIndex === knownIndex) driver.proposeNothing();
+    else if (driver.reachableIndex((id) => peers.isSnapshotHeldUp(id)) > knownIndex)
+      this.#giveWay();
+    else if (driver.lastIndex === knownIndex) driver.proposeNothing();
+  }
+
+  #giveWay(): void {
+    const step = ++this.#givingWayCount;
+    if (step === 1) this.#dependencies.driver.proposeNothing();
+    else if (step === 2) this.#offerLeadership();
+    else this.#stepDown('another member waits for it');
+    this.#offers.ticksToNext = this.#options.electionTicks;
   }
 
   #stepDown(reason: string): void {
@@ -153,14 +169,14 @@ export class DiskMonitor {
     this.#dependencies.driver.stepDown();
   }
 
-  #offerLeadership(timeoutsToNext = ELECTION_TIMEOUTS_PER_TRANSFER): void {
+  #offerLeadership(): void {
     const { driver, cluster, logger } = this.#dependencies;
     const { memberId, electionTicks } = this.#options;
     const { count } = this.#offers;
     const successors = successorsOf(memberId, cluster, driver);
     const successor = successors[count % successors.length];
     if (successor === undefined) return;
-    const ticksToNext = timeoutsToNext * electionTicks;
+    const ticksToNext = ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks;
     this.#offers = { count: count + 1, ticksToNext, committedIndex: driver.committedIndex };
     logger.warn('transferring the leadership, because the disk hangs', {
       'transferee-member-id': formatNodeId(successor),

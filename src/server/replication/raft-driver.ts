@@ -182,8 +182,12 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   }
 
   /** See {@link RawNode.reachableIndex}. */
-  get reachableIndex(): number {
-    return this.#node.reachableIndex;
+  reachableIndex(isSnapshotHeldUp: (id: NodeId) => boolean): number {
+    return this.#node.reachableIndex(isSnapshotHeldUp);
+  }
+
+  reportStarved(isStarved: boolean): void {
+    this.#node.reportStarved(isStarved);
   }
 
   entries(first: number, last: number): readonly Entry[] {
@@ -378,7 +382,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     if (isAllowed) this.#bans.delete(ban);
     else this.#bans.add(ban);
     this.#node.allowCampaigns(this.mayCampaign);
-    this.#node.reportHungDisk(this.#bans.has('disk hangs'));
   }
 
   get mayCampaign(): boolean {

@@ -46,6 +46,8 @@ export class OutgoingSnapshots {
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
   #transfers = 0;
+  /** The receivers of snapshots of which nothing can be sent yet. */
+  readonly #opening = new Set<NodeId>();
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
 
@@ -86,6 +88,16 @@ export class OutgoingSnapshots {
     );
   }
 
+  /** Whether a member has room for its snapshot, which still waits for this member's disk. */
+  isHeldUp(id: NodeId): boolean {
+    return this.#opening.has(id) && this.#fits(id);
+  }
+
+  #fits(id: NodeId): boolean {
+    const { backend, roomOf = () => Infinity } = this.#dependencies;
+    return roomOf(id) > backend.knownSizeBytes;
+  }
+
   /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */
   async whenIdle(): Promise<void> {
     await Promise.all(this.#underWay.values());
@@ -97,12 +109,11 @@ export class OutgoingSnapshots {
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
-    const { scope, backend, roomOf = () => Infinity } = this.#dependencies;
-    const fits = (): boolean => roomOf(id) > backend.knownSizeBytes;
-    const hasFit = fits();
+    const { scope } = this.#dependencies;
+    const hasFit = this.#fits(id);
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
       await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
-      if (scope.isClosed || (!hasFit && fits())) return;
+      if (scope.isClosed || (!hasFit && this.#fits(id))) return;
     }
   }
 
@@ -122,7 +133,10 @@ export class OutgoingSnapshots {
       const { signal } = this.#dependencies.scope;
       const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
       signal.throwIfAborted();
-      const database = await kind.open(backend, signal);
+      this.#opening.add(message.to);
+      const database = await kind
+        .open(backend, signal)
+        .finally(() => this.#opening.delete(message.to));
       try {
         const snapshot = this.#describe(database, await database.membership(), message);
         await this.#hand({ ...message, snapshot }, database);

@@ -119,6 +119,11 @@ export class AppendBuffer {
     this.#hardState = hardState;
   }
 
+  /** The last one that was added, or found at the start. */
+  get hardState(): HardState {
+    return this.#hardState;
+  }
+
   addSnapshot(snapshot: WalSnapshot): void {
     this.#encoder.writeRecord(RECORD_SNAPSHOT, encodeWalSnapshot(snapshot));
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);

@@ -191,6 +191,12 @@ export class Wal {
     this.#pump();
   }
 
+  /** Finds out whether the disk takes writes: repeats the last hard state, and syncs. */
+  probe(done: AppendCallback): void {
+    this.append(this.#buffer.hardState, [], () => {});
+    this.sync(done);
+  }
+
   /** Resolves when the {@link SyncMark} durably covers all that is durable now. */
   async markSynced(): Promise<void> {
     await this.#syncMark?.sync();

@@ -39,6 +39,8 @@ function createMember(others: readonly [number, number] = [5, 5]) {
       metrics,
       backend,
       backlog: { tick() {} },
+      starvation: { tick() {} },
+      peers: { isSnapshotHeldUp: () => false },
       cluster: { votingMembers: () => [1n, 2n, 3n].map(initialMember) },
       driver: {
         get isLeader() {
@@ -50,9 +52,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
         get committedIndex() {
           return state.committedIndex;
         },
-        get reachableIndex() {
-          return state.reachableIndex;
-        },
+        reachableIndex: () => state.reachableIndex,
         get lastIndex() {
           return state.lastIndex;
         },
@@ -121,14 +121,16 @@ describe('a log whose write hangs', () => {
     assert.deepEqual(calls(), ['may not campaign', 'hold leases', 'step down']);
   });
 
-  it('has it make one offer and then step down, if the others wait only for its disk', () => {
+  it('has it give way in three steps, if the others wait only for its disk', () => {
     const { clock, state, calls, beginWrite } = createMember([7, 1]);
     Object.assign(state, { lastIndex: 8, reachableIndex: 7 });
     beginWrite();
     clock.advance(2000);
-    assert.deepEqual(calls().slice(2), ['hand over to 2']);
-    clock.advance(100);
-    assert.deepEqual(calls(), ['step down']);
+    assert.deepEqual(calls().slice(2), ['propose']);
+    for (const step of ['hand over to 2', 'step down']) {
+      clock.advance(1000);
+      assert.deepEqual(calls(), [step]);
+    }
   });
 
   it('has it ask the others by an entry if there is none on its way', () => {
