@@ -1,9 +1,11 @@
 /** A leader whose disk hangs while a follower waits for a snapshot from it, in virtual time. */
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { RawNode } from '../../src/raft/index.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { RaftDriver } from '../../src/server/replication/raft-driver.js';
+import { DatabaseSnapshot } from '../../src/server/snapshots/database-snapshot.js';
 import { OutgoingSnapshots } from '../../src/server/snapshots/outgoing-snapshots.js';
 import { Wal } from '../../src/storage/wal/index.js';
 import { SimTransport } from '../sim/network.js';
@@ -148,3 +150,52 @@ trap(
     }
   },
 );
+
+test('it gives way if the snapshot breaks on its way, and its files cannot be removed', async (context) => {
+  const scene = await start(SHORT_LOG);
+  const { cluster, leader, follower, third, load } = scene;
+  follower.kill();
+  await load(3000, () => [third]);
+  const sent = context.mock.method(SimTransport.prototype, 'sendSnapshot', () => {});
+  follower.start();
+  await cluster.until(() => sent.mock.callCount() > 0);
+  const [snapshot] = sent.mock.calls[0]?.arguments ?? [];
+  assert.ok(snapshot?.areFiles === false);
+  sent.mock.restore();
+  await hangLeader(scene);
+  context.mock.method(DatabaseSnapshot.prototype, 'close', () => new Promise(() => {}), {
+    times: 1,
+  });
+  snapshot.closed(new Error('connection reset'));
+  assert.ok((await load(1000, () => [leader, third])).longestMs < 3000);
+});
+
+test('it stays for reads if the disk of that member is too slow for an election', async (context) => {
+  const scene = await startWithTwoHungDisks();
+  const { cluster, leader, follower } = scene;
+  const { probe } = Wal.prototype;
+  context.mock.method(
+    Wal.prototype,
+    'probe',
+    function (this: Wal, done: (error: Error | null) => void) {
+      probe.call(this, (error) => cluster.scheduler.after(600, () => done(error)));
+    },
+  );
+  follower.disk.heal();
+  await cluster.run(4000);
+  assert.ok(serverOf(leader).isLeader);
+});
+
+test('it stays for reads if its successor may not campaign', async () => {
+  const scene = await start(SHORT_LOG);
+  const { follower, third, load } = scene;
+  follower.kill();
+  await load(3000, () => [third]);
+  await hangLeader(scene);
+  serverOf(third).raft.driver.allowCampaigns(false, 'disk hangs');
+  follower.start();
+  await assertReadsGoOn(scene);
+  await assertReadsGoOn(scene);
+  serverOf(third).raft.driver.allowCampaigns(true, 'disk hangs');
+  assert.ok((await load(1000, () => [third])).longestMs < 3000);
+});

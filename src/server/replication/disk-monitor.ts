@@ -98,8 +98,8 @@ class Stall {
  *    does so only while they commit entries without it, and proposes an empty one to find that out. With a witness it
  *    steps down at once, so that the other member goes on alone.
  * 3. The others cannot commit while one of them waits for a snapshot or for old entries from this disk. Then the leader
- *    tests them with an entry, makes an offer, and steps down, an election timeout apart. A transfer alone is not enough:
- *    it needs the whole log on the successor, which has only so much memory for uncommitted entries.
+ *    proposes an empty entry to see that their disks work, and offers the leadership an election timeout later. A transfer
+ *    needs the whole log on the successor, whose memory for uncommitted entries may be full. In that case it steps down.
  *
  * A leader that nobody can replace remains leader: reads are still served, and writes as soon as the disk works again.
  */
@@ -110,7 +110,7 @@ export class DiskMonitor {
   readonly #store: Stall;
   /** The offers of the leadership during this hang, and the commit index at the last. */
   #offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-  /** How many of the steps in 3. it has taken during this hang. */
+  /** How many steps {@link #giveWay} has taken during this hang. */
   #givingWayCount = 0;
 
   constructor(options: DiskMonitorOptions, dependencies: DiskMonitorDependencies) {
@@ -157,9 +157,12 @@ export class DiskMonitor {
   }
 
   #giveWay(): void {
+    const { driver, cluster } = this.#dependencies;
     const step = ++this.#givingWayCount;
-    if (step === 1) this.#dependencies.driver.proposeNothing();
-    else if (step === 2) this.#offerLeadership();
+    const hasAll = (id: NodeId): boolean => driver.matchIndex(id) === driver.lastIndex;
+    const mayTransfer = successorsOf(this.#options.memberId, cluster, driver).some(hasAll);
+    if (step === 1) driver.proposeNothing();
+    else if (step === 2 || mayTransfer) this.#offerLeadership();
     else this.#stepDown('another member waits for it');
     this.#offers.ticksToNext = this.#options.electionTicks;
   }

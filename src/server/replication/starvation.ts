@@ -4,6 +4,8 @@ import type { RaftDriver } from './raft-driver.js';
 
 /** A heartbeat can bring a commit index a moment before the entries. */
 const MIN_WAITED_TICKS = 2;
+/** A vote takes up to this many writes, and must arrive within an election timeout. So a slower probe proves nothing. */
+const WRITES_PER_VOTE = 3;
 
 export interface StarvationDependencies {
   readonly wal: Pick<Wal, 'probe' | 'writingSinceMs'>;
@@ -22,10 +24,11 @@ export interface StarvationDependencies {
 export class Starvation {
   readonly #electionTicks: number;
   readonly #dependencies: StarvationDependencies;
+  #ticks = 0;
   #committedIndex = 0;
   #waitedTicks = 0;
-  /** For how much longer the last probe counts. */
-  #provenTicks = 0;
+  #probeDueTick = 0;
+  #provenUntilTick = 0;
 
   constructor(electionTicks: number, dependencies: StarvationDependencies) {
     this.#electionTicks = electionTicks;
@@ -37,18 +40,21 @@ export class Starvation {
     const { committedIndex, knownCommitIndex, leader } = driver;
     const waits = committedIndex === this.#committedIndex && committedIndex < knownCommitIndex;
     const couldStore = waits && leader !== NO_NODE && !diskHangs && room.measuredFor('put') > 0;
+    this.#ticks++;
     this.#committedIndex = committedIndex;
     this.#waitedTicks = couldStore ? this.#waitedTicks + 1 : 0;
-    this.#provenTicks = couldStore ? Math.max(0, this.#provenTicks - 1) : 0;
-    driver.reportStarved(this.#provenTicks > 0);
-    if (
-      this.#waitedTicks < MIN_WAITED_TICKS ||
-      this.#provenTicks > 1 ||
-      wal.writingSinceMs !== undefined
-    )
-      return;
-    wal.probe((error) => {
-      if (error === null) this.#provenTicks = this.#electionTicks + 1;
+    const isWaiting = this.#waitedTicks >= MIN_WAITED_TICKS;
+    driver.reportStarved(isWaiting && this.#ticks <= this.#provenUntilTick);
+    if (isWaiting && this.#ticks >= this.#probeDueTick && wal.writingSinceMs === undefined)
+      this.#probe();
+  }
+
+  #probe(): void {
+    const startTick = this.#ticks;
+    this.#probeDueTick = startTick + this.#electionTicks;
+    this.#dependencies.wal.probe((error) => {
+      const isQuick = (this.#ticks - startTick) * WRITES_PER_VOTE < this.#electionTicks;
+      if (error === null && isQuick) this.#provenUntilTick = this.#probeDueTick;
     });
   }
 }

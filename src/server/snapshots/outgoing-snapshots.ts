@@ -46,8 +46,8 @@ export class OutgoingSnapshots {
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
   #transfers = 0;
-  /** The receivers of snapshots of which nothing can be sent yet. */
-  readonly #opening = new Set<NodeId>();
+  /** The receivers that wait for work on this member's disk, before or after a transfer. */
+  readonly #heldUp = new Set<NodeId>();
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
 
@@ -90,7 +90,12 @@ export class OutgoingSnapshots {
 
   /** Whether a member has room for its snapshot, which still waits for this member's disk. */
   isHeldUp(id: NodeId): boolean {
-    return this.#opening.has(id) && this.#fits(id);
+    return this.#heldUp.has(id) && this.#fits(id);
+  }
+
+  #holdingUp<T>(id: NodeId, work: Promise<T>): Promise<T> {
+    this.#heldUp.add(id);
+    return work.finally(() => this.#heldUp.delete(id));
   }
 
   #fits(id: NodeId): boolean {
@@ -108,7 +113,8 @@ export class OutgoingSnapshots {
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
-    if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
+    if (failures === FAILURES_BEFORE_CHECK)
+      await this.#holdingUp(id, this.#checkTables()).catch(() => {});
     const { scope } = this.#dependencies;
     const hasFit = this.#fits(id);
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
@@ -133,16 +139,13 @@ export class OutgoingSnapshots {
       const { signal } = this.#dependencies.scope;
       const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
       signal.throwIfAborted();
-      this.#opening.add(message.to);
-      const database = await kind
-        .open(backend, signal)
-        .finally(() => this.#opening.delete(message.to));
+      const database = await this.#holdingUp(message.to, kind.open(backend, signal));
       try {
         const snapshot = this.#describe(database, await database.membership(), message);
         await this.#hand({ ...message, snapshot }, database);
         isStored = true;
       } finally {
-        await database.close();
+        await this.#holdingUp(message.to, database.close());
       }
     } finally {
       release(isStored);
