@@ -27,15 +27,19 @@ async function ipBatch(lines: readonly string[]): Promise<void> {
 }
 
 /**
- * Until `cleanup` ends, drops all packets from the ports that a process has now, also those that the kernel sends after its end.
+ * Until `cleanup` ends, drops all packets from the sockets that a process has now, also those that the kernel sends after its end.
  * Use it only within `runIsolated`, and without a {@link DelayedNetwork}.
  */
 export async function dropPacketsFrom(cleanup: Cleanup, pid: number): Promise<void> {
   const { stdout } = await runCommand('ss', ['--tcp', '--all', '--numeric', '--processes']);
   const sockets = stdout.split('\n').filter((line) => line.includes(`pid=${pid},`));
-  const ports = new Set(sockets.map((line) => /:(\d+) /.exec(line)?.[1]));
-  assert.ok(ports.size > 0, `ss shows no socket of process ${pid}`);
-  const drops = [...ports].map((port) => `priority 1 sport ${port} blackhole`);
+  assert.ok(sockets.length > 0, `ss shows no socket of process ${pid}`);
+  // The kernel gives one local port to connections of several processes, if their peers differ.
+  const selectors = sockets.map((line) => {
+    const [, local, peer] = /:(\d+) +\S+:(\d+|\*) /.exec(line) ?? assert.fail(line);
+    return peer === '*' ? `sport ${local}` : `sport ${local} dport ${peer}`;
+  });
+  const drops = [...new Set(selectors)].map((selector) => `priority 1 ${selector} blackhole`);
   // The rule for local addresses has to come after ours.
   const rules = ['priority 2 lookup local', ...drops];
   await ipBatch([...rules.map((rule) => `rule add ${rule}`), 'rule delete priority 0']);
