@@ -178,7 +178,7 @@ test('it stays for reads if the disk of that member is too slow for an election'
     Wal.prototype,
     'probe',
     function (this: Wal, done: (error: Error | null) => void) {
-      probe.call(this, (error) => cluster.scheduler.after(600, () => done(error)));
+      probe.call(this, (error) => cluster.scheduler.after(350, () => done(error)));
     },
   );
   follower.disk.heal();

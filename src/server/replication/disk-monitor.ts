@@ -110,8 +110,8 @@ export class DiskMonitor {
   readonly #store: Stall;
   /** The offers of the leadership during this hang, and the commit index at the last. */
   #offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-  /** How many steps {@link #giveWay} has taken during this hang. */
-  #givingWayCount = 0;
+  /** How many steps {@link #giveWay} has taken during this hang, and the end of the log at the last. */
+  #givingWay = { count: 0, lastIndex: 0 };
 
   constructor(options: DiskMonitorOptions, dependencies: DiskMonitorDependencies) {
     const { tickMs, electionTicks } = options;
@@ -138,7 +138,7 @@ export class DiskMonitor {
     if (hangs && driver.isLeader) this.#releaseLeadership(logHangs);
     if (!hangs) {
       this.#offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-      this.#givingWayCount = 0;
+      this.#givingWay = { count: 0, lastIndex: 0 };
     }
     starvation.tick(hangs);
     backlog.tick(this.#log.ticks + this.#store.ticks > 0);
@@ -158,11 +158,13 @@ export class DiskMonitor {
 
   #giveWay(): void {
     const { driver, cluster } = this.#dependencies;
-    const step = ++this.#givingWayCount;
-    const hasAll = (id: NodeId): boolean => driver.matchIndex(id) === driver.lastIndex;
+    const { count, lastIndex } = this.#givingWay;
+    this.#givingWay = { count: count + 1, lastIndex: driver.lastIndex };
+    // Newer entries may still be on their way.
+    const hasAll = (id: NodeId): boolean => (driver.matchIndex(id) ?? 0) >= lastIndex;
     const mayTransfer = successorsOf(this.#options.memberId, cluster, driver).some(hasAll);
-    if (step === 1) driver.proposeNothing();
-    else if (step === 2 || mayTransfer) this.#offerLeadership();
+    if (count === 0) driver.proposeNothing();
+    else if (count === 1 || mayTransfer) this.#offerLeadership();
     else this.#stepDown('another member waits for it');
     this.#offers.ticksToNext = this.#options.electionTicks;
   }

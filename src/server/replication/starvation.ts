@@ -53,7 +53,7 @@ export class Starvation {
     const startTick = this.#ticks;
     this.#probeDueTick = startTick + this.#electionTicks;
     this.#dependencies.wal.probe((error) => {
-      const isQuick = (this.#ticks - startTick) * WRITES_PER_VOTE < this.#electionTicks;
+      const isQuick = (this.#ticks - startTick + 1) * WRITES_PER_VOTE <= this.#electionTicks;
       if (error === null && isQuick) this.#provenUntilTick = this.#probeDueTick;
     });
   }

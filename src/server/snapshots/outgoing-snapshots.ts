@@ -141,7 +141,8 @@ export class OutgoingSnapshots {
       signal.throwIfAborted();
       const database = await this.#holdingUp(message.to, kind.open(backend, signal));
       try {
-        const snapshot = this.#describe(database, await database.membership(), message);
+        const membership = await this.#holdingUp(message.to, database.membership());
+        const snapshot = this.#describe(database, membership, message);
         await this.#hand({ ...message, snapshot }, database);
         isStored = true;
       } finally {

@@ -133,6 +133,17 @@ describe('a log whose write hangs', () => {
     }
   });
 
+  it('has it stay if a successor that does not take over lacks only entries on their way', () => {
+    const { clock, state, calls, beginWrite } = createMember([8, 0]);
+    Object.assign(state, { lastIndex: 8, reachableIndex: 8 });
+    beginWrite();
+    clock.advance(3000);
+    assert.deepEqual(calls().slice(2), ['propose', 'hand over to 2']);
+    Object.assign(state, { lastIndex: 11, matches: [5, 10, 0] });
+    clock.advance(1000);
+    assert.deepEqual(calls(), ['hand over to 2']);
+  });
+
   it('has it ask the others by an entry if there is none on its way', () => {
     const { clock, state, calls, beginWrite } = createMember();
     beginWrite();
