@@ -479,6 +479,11 @@ export class MvccStore {
     return this.hub.openStream(sink);
   }
 
+  /** A client has read `key` only to learn the revision. Notifies its watcher of the prefix `key/`, if it has one. */
+  reportProgressToReader(key: string, connection: object | undefined): void {
+    if (this.unannounced === undefined) this.hub.reportProgressToReader(key, connection);
+  }
+
   /**
    * Resolves when the content is loaded; at once unless it is being replaced. Until then, synchronous reads,
    * transactions and compactions throw {@link StoreReloadingError}, hashes wait, and new watchers get their

@@ -379,6 +379,10 @@ export interface WatchCreated {
  * response can be sent after that returns. It is called while log entries are applied, so it must not throw.
  */
 export interface WatchSink {
+  /** Identifies the client's connection. */
+  readonly connection?: object;
+  /** Responses without events have filled its buffer, so it wants no progress that was not requested. */
+  readonly isFull?: boolean;
   /**
    * Events of one watcher in order of revision; `revision` is for the header. Each item of `events` is an
    * encoded mvccpb.Event that is shared between watchers, so do not modify it. The sink must accept them in

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { MvccStore, type WatchSink } from '../../src/mvcc/index.js';
+import { MvccStore } from '../../src/mvcc/index.js';
 import { mainOfRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import type { Bucket } from '../../src/storage/backend/index.js';
 import fc from '../support/fast-check.js';
 import { turns, until } from '../support/wait.js';
 import { MemoryStore } from './memory-store.js';
+import { Recorder } from './recorder.js';
 import {
-  describeEvent,
   finish,
   LeaseTable,
   ManualClock,
@@ -19,38 +19,6 @@ import {
   remove,
   watchRequest,
 } from './support.js';
-
-/** Writes down what it is told, one line a response. */
-class Recorder implements WatchSink {
-  readonly lines: string[] = [];
-  /** Event responses it takes before it says that it is full. */
-  room = Number.POSITIVE_INFINITY;
-
-  events(watchId: bigint, revision: number, events: readonly Buffer[], sizeBytes: number): boolean {
-    assert.equal(
-      sizeBytes,
-      events.reduce((sum, event) => sum + event.length, 0),
-    );
-    this.lines.push(`${watchId} at ${revision}: ${events.map(describeEvent).join(', ')}`);
-    return --this.room > 0;
-  }
-
-  progress(watchId: bigint, revision: number): void {
-    this.lines.push(`${watchId} at ${revision}`);
-  }
-
-  failed(watchId: bigint): void {
-    this.lines.push(`${watchId} failed`);
-  }
-
-  compacted(watchId: bigint, compactRevision: number): void {
-    this.lines.push(`${watchId} compacted at ${compactRevision}`);
-  }
-
-  take(): string[] {
-    return this.lines.splice(0);
-  }
-}
 
 test('a compaction between two batches of one revision takes prev_kv from all of its events', async () => {
   const records = new MemoryStore();

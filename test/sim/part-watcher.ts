@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { Watch, WatchRequest, WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
+import { KV, Watch, WatchRequest, WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import type { Event } from '../../src/proto/generated/mvccpb.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
+import { GrpcError } from '../support/grpc.js';
 import type { SimClient } from './client.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimStream } from './stream.js';
@@ -23,6 +24,9 @@ const LONGEST_FUTURE = 5;
 const FUTURE_PERCENT = 20;
 /** And sometimes as early as the last compaction allows. */
 const OLDEST_PERCENT = 20;
+/** How an API server reads the revision, which brings progress to its watch of `group/`. */
+const REVISION_READ = { key: Buffer.from('group'), limit: 1 };
+const REVISION_READ_MS = 70;
 
 /** What a watch has brought: all events of its range from revision `first` to `last`. */
 interface Watched {
@@ -142,7 +146,8 @@ export class PartWatcher {
       ...{ events: [], isOver: false, stream: undefined },
     };
     this.#watched.push(watched);
-    const stream = this.#dice.pick(this.#clients())?.open(Watch.methods.watch.path, {
+    const client = this.#dice.pick(this.#clients());
+    const stream = client?.open(Watch.methods.watch.path, {
       take: (message) => this.#take(watched, WatchResponse.decode(message)),
       ended: () => {
         watched.isOver = true;
@@ -159,7 +164,17 @@ export class PartWatcher {
     };
     stream?.send(WatchRequest.encode({ createRequest }));
     askForProgress(stream);
+    if (client && range.key === 'group/') void this.#readRevisions(client, watched);
     return watched;
+  }
+
+  async #readRevisions(client: SimClient, watched: Watched): Promise<void> {
+    while (!watched.isOver) {
+      await client.call(KV.methods.range, REVISION_READ).catch((error: unknown) => {
+        if (!(error instanceof GrpcError)) this.failure ??= error;
+      });
+      await this.#scheduler.sleep(REVISION_READ_MS);
+    }
   }
 
   #anyRevision(): number {
@@ -182,6 +197,11 @@ export class PartWatcher {
     const told = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
     if (told < watched.first) {
       this.failure ??= new Error(`a watch from ${watched.first} on is told of ${told}`);
+    }
+    const firstEvent = events[0]?.kv?.modRevision;
+    if (firstEvent === undefined ? told < watched.last : firstEvent <= watched.last) {
+      const what = firstEvent === undefined ? `progress ${told}` : `an event of ${firstEvent}`;
+      this.failure ??= new Error(`a watch that has reached ${watched.last} gets ${what}`);
     }
     watched.last = Math.max(watched.last, told);
   }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
+import { latin1Of } from '../../base/latin1.js';
 import type { Histogram } from '../../base/metrics.js';
 import { RecordStream } from '../../mvcc/index.js';
 import {
@@ -100,6 +101,8 @@ class KvHandlers {
       const read = this.#timedRange(request);
       const reader = read instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
       answerRead(reader, this.#headers, read, rangeResponse);
+      if (asksForRevision(request, read))
+        server.store.reportProgressToReader(latin1Of(request.key), context.client);
     } catch (error) {
       refuse(responder, error);
     }
@@ -305,6 +308,18 @@ class KvHandlers {
       throw error;
     }
   }
+}
+
+/**
+ * How kube-apiserver 1.31 to 1.38 reads the current revision (`GetCurrentResourceVersion` in k8s.io/apiserver): it
+ * gets one key that does not exist, with a limit of 1. An ordinary get has no limit.
+ */
+function asksForRevision(
+  request: RangeRequest,
+  read: StreamedRange | Promise<StreamedRange>,
+): boolean {
+  if (request.limit !== 1 || read instanceof Promise || read.count > 0) return false;
+  return request.rangeEnd.length === 0 && request.revision === 0 && !request.serializable;
 }
 
 /** A result of another kind than requested can only be an error. */

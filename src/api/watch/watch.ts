@@ -57,6 +57,8 @@ export function watchMethods(
 
 /** One Watch stream of a client. Passes its requests to the watch hub, and the hub's events to the client. */
 class WatchCall implements StreamReceiver, WatchSink {
+  readonly connection: object;
+  isFull = false;
   readonly #server: KvorumServer;
   readonly #headers: ResponseHeaders;
   readonly #call: StreamCall;
@@ -64,7 +66,6 @@ class WatchCall implements StreamReceiver, WatchSink {
   readonly #outbox: WatchOutbox;
   readonly #rights: WatchRights;
   readonly #allowance: Limits['watches'];
-  readonly #connection: object;
   /** What each watch takes of the allowance, until it is cancelled. */
   readonly #sizesBytes = new Map<bigint, number>();
   readonly #onClosed: (call: WatchCall) => void;
@@ -81,7 +82,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#server = server;
     this.#rights = new WatchRights(server, call);
     this.#allowance = allowance;
-    this.#connection = call.client ?? call;
+    this.connection = call.client ?? call;
     this.#onClosed = onClosed;
     this.#headers = headers;
     this.#call = call;
@@ -108,6 +109,7 @@ class WatchCall implements StreamReceiver, WatchSink {
   halfClosed(): void {}
 
   drained(): void {
+    this.isFull = false;
     this.#outbox.drained();
     this.#stream.resume();
   }
@@ -116,7 +118,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#isClosed = true;
     this.#onClosed(this);
     this.#stream.close();
-    for (const size of this.#sizesBytes.values()) this.#allowance.remove(this.#connection, size);
+    for (const size of this.#sizesBytes.values()) this.#allowance.remove(this.connection, size);
     this.#sizesBytes.clear();
   }
 
@@ -136,7 +138,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     const end = request.rangeEnd.toString('latin1');
     const sizeBytes = WATCH_BYTES + start.length + end.length;
     const refusal =
-      this.#rights.refusalOf(start, end) ?? this.#allowance.refusalOf(this.#connection, sizeBytes);
+      this.#rights.refusalOf(start, end) ?? this.#allowance.refusalOf(this.connection, sizeBytes);
     if (refusal !== undefined) {
       const { revision } = this.#server.store;
       const answer = { watchId: -1n, revision, created: true, canceled: true };
@@ -157,7 +159,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     const canceled = cancelReason !== '';
     if (!canceled) {
       this.#sizesBytes.set(watchId, sizeBytes);
-      this.#allowance.add(this.#connection, sizeBytes);
+      this.#allowance.add(this.connection, sizeBytes);
     }
     this.#respond({ watchId, revision, created: true, canceled, cancelReason });
   }
@@ -185,7 +187,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     const sizeBytes = this.#sizesBytes.get(watchId);
     if (sizeBytes === undefined) return false;
     this.#sizesBytes.delete(watchId);
-    this.#allowance.remove(this.#connection, sizeBytes);
+    this.#allowance.remove(this.connection, sizeBytes);
     return this.#stream.cancel(watchId);
   }
 
@@ -223,7 +225,8 @@ class WatchCall implements StreamReceiver, WatchSink {
   #respond(response: WatchResponseFields): void {
     if (this.#isClosed) return;
     this.#outbox.deliver();
-    if (!this.#isClosed) this.#call.write(encodeWatchResponse(this.#headers, response));
+    if (this.#isClosed) return;
+    if (!this.#call.write(encodeWatchResponse(this.#headers, response))) this.isFull = true;
   }
 }
 

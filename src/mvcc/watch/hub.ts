@@ -7,6 +7,7 @@ import { Announcer, type RevisionChanges } from './announcer.js';
 import { CatchUp } from './catch-up.js';
 import type { PassOptions } from './pass.js';
 import { ProgressTimer } from './progress-timer.js';
+import { ReadProgress } from './read-progress.js';
 import { HubStream, type StreamHub } from './stream.js';
 import { Watcher, type WatcherOwner } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
@@ -38,6 +39,7 @@ export class WatchHub implements StreamHub {
   private readonly catchUp: CatchUp;
   private readonly scope: Scope;
   private readonly progressTimer: ProgressTimer;
+  private readonly readProgress = new ReadProgress();
   private readonly streams = new Set<HubStream>();
   private readonly synced = new WatcherGroup();
   private readonly announcer: Announcer;
@@ -94,6 +96,11 @@ export class WatchHub implements StreamHub {
     return this.announcer.backpressure;
   }
 
+  /** See {@link ReadProgress}. */
+  reportProgressToReader(key: string, connection: object | undefined): void {
+    if (!this.isNotifying) this.readProgress.report(key, connection, this.revision);
+  }
+
   // Methods for streams.
 
   /** Creates a watcher; the request is already validated. Nothing is sent in this step. */
@@ -106,12 +113,14 @@ export class WatchHub implements StreamHub {
     if (isPast) this.setUnsynced(watcher);
     else this.synced.add(watcher);
     this.progressTimer.add(watcher);
+    this.readProgress.add(watcher);
     return watcher;
   }
 
   unregister(watcher: Watcher): void {
     this.watcherCount--;
     this.progressTimer.remove(watcher);
+    this.readProgress.remove(watcher);
     if (watcher.state === 'synced') this.synced.remove(watcher);
     if (watcher.state === 'unsynced') {
       this.catchUp.remove(watcher);

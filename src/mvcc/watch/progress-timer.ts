@@ -45,8 +45,7 @@ export class ProgressTimer {
     for (const watcher of this.watchers) {
       const wasBusy = watcher.sentSinceTick;
       watcher.sentSinceTick = false;
-      if (wasBusy || watcher.state !== 'synced' || watcher.owner.isPaused) continue;
-      if (watcher.startRevision <= revision) watcher.owner.sink.progress(watcher.id, revision);
+      if (!wasBusy) watcher.sendProgress(revision);
     }
   }
 }

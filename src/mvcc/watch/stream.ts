@@ -41,6 +41,7 @@ export class HubStream implements WatchStream, WatcherOwner {
   /** Watchers that lag behind. While the stream is paused, they wait here for {@link resume}. */
   readonly unsynced = new Set<Watcher>();
   catchingUp = 0;
+  progressRevision = 0;
   private readonly hub: StreamHub;
   private readonly watchers = new Map<bigint, Watcher>();
   private nextId = 0n;
@@ -72,6 +73,7 @@ export class HubStream implements WatchStream, WatcherOwner {
     }
     const watcher = this.hub.register(this, id, request);
     this.watchers.set(id, watcher);
+    if (watcher.state !== 'synced') this.progressRevision = 0;
     if (this.check !== undefined && isBehind(watcher, this.check.revision)) {
       this.check.behind.push(watcher);
     }
@@ -94,7 +96,9 @@ export class HubStream implements WatchStream, WatcherOwner {
     if (this.isPaused || this.watchers.size === 0 || this.hub.isNotifying) return;
     const { revision } = this.hub;
     if (this.check?.revision !== revision) this.beginCheck(revision);
-    if (this.check !== undefined && isPassed(this.check)) this.sink.progress(NO_ID, revision);
+    if (this.check === undefined || !isPassed(this.check)) return;
+    this.progressRevision = revision;
+    this.sink.progress(NO_ID, revision);
   }
 
   private beginCheck(revision: number): void {

@@ -14,6 +14,8 @@ export interface WatcherOwner {
   readonly unsynced: Set<Watcher>;
   /** The number of its watchers that are catching up. The next ones start when all of these have finished. */
   catchingUp: number;
+  /** The revision of the last progress notification for all of its watchers; 0 if one has started in the past since. */
+  readonly progressRevision: number;
 }
 
 /**
@@ -39,6 +41,7 @@ export class Watcher {
 
   state: WatcherState = 'synced';
   #nextRevision: number;
+  #knownRevision: number;
   /** Whether events were sent since the last tick of the progress timer. */
   sentSinceTick = false;
   /** Collected events that are not sent yet. Used only within one synchronous step or slice. */
@@ -55,6 +58,12 @@ export class Watcher {
     this.noPut = request.noPut;
     this.noDelete = request.noDelete;
     this.#nextRevision = nextRevision;
+    this.#knownRevision = nextRevision - 1;
+  }
+
+  /** The client knows that it has all events up to this revision: from its last event, or from a notification. */
+  get knownRevision(): number {
+    return Math.max(this.#knownRevision, this.owner.progressRevision);
   }
 
   /**
@@ -77,9 +86,20 @@ export class Watcher {
     return isTombstoneCode(code) ? !this.noDelete : !this.noPut;
   }
 
-  /** Sends events. Afterwards the stream may be paused, or the watcher removed. */
+  /** Returns false, and sends nothing, if the watcher lags behind, starts later, or its client does not read. */
+  sendProgress(revision: number): boolean {
+    const { isPaused, sink } = this.owner;
+    if (this.state !== 'synced' || this.startRevision > revision || isPaused || sink.isFull)
+      return false;
+    this.#knownRevision = revision;
+    sink.progress(this.id, revision);
+    return true;
+  }
+
+  /** Sends events, of which the last is just before {@link nextRevision}. Afterwards the stream may be paused, or the watcher removed. */
   send(revision: number, events: readonly Buffer[], sizeBytes: number): void {
     this.sentSinceTick = true;
+    this.#knownRevision = this.#nextRevision - 1;
     const { owner } = this;
     owner.eventsSent(events.length);
     if (!owner.sink.events(this.id, revision, events, sizeBytes, this.fragment)) {

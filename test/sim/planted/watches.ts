@@ -15,6 +15,14 @@ const suspend = methodOf(WatchHub.prototype, 'suspend');
 const { deadCount } = KeyEntry.prototype;
 const { announce } = Announcer.prototype;
 const { wants } = Watcher.prototype;
+const { reportProgressToReader } = WatchHub.prototype;
+
+const forgetsLag = instead(Watcher.prototype, 'sendProgress', {
+  value(this: Watcher, revision: number) {
+    this.owner.sink.progress(this.id, revision);
+    return true;
+  },
+});
 
 export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
   'watchers are told of progress before the events': {
@@ -33,6 +41,16 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
         readonly isPaused: boolean;
       }) {
         if (!this.isPaused) this.sink.progress(-1n, this.hub.revision);
+      },
+    }),
+    bias: WATCHES,
+  },
+  'the progress after a read overtakes the events of a watcher that catches up': {
+    plant: instead(WatchHub.prototype, 'reportProgressToReader', {
+      value(this: WatchHub, ...read: Parameters<typeof reportProgressToReader>) {
+        const takeOut = forgetsLag();
+        reportProgressToReader.apply(this, read);
+        takeOut();
       },
     }),
     bias: WATCHES,
