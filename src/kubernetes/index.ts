@@ -1,6 +1,8 @@
 export { type DocumentOptions, toDocument, type YamlDocument } from './document.js';
 export { layOutJson } from './json.js';
 export {
+  type Address,
+  addressOf,
   DEFAULT_REGISTRY,
   isNamespaceName,
   namespaceOf,

@@ -7,6 +7,8 @@ const MAX_REGISTRY_DEPTH = 4;
 
 const RESOURCE = /^(?:(?:services|[^/.]*\.[^/]*)\/[^/]+|(?!services\/)[^/.]+)\//;
 
+export const VOLUME_KEY = /\/persistentvolumes\/[^/]+$/;
+
 export const isNamespaceName = (name: string): boolean => /^[a-z\d][a-z\d-]*$/.test(name);
 
 /** How a path below the registry begins: `pods/`, but `services/specs/` and `example.com/widgets/`. */
@@ -24,4 +26,23 @@ export function namespaceOf(path: string): string | undefined {
   const [name = '', ...rest] = path.slice(resource?.length ?? path.length).split('/');
   const fits = rest.length === (resource === 'namespaces/' ? 0 : 1);
   return fits && isNamespaceName(name) ? name : undefined;
+}
+
+/** The parts of an object's key. */
+export interface Address {
+  readonly registry: string;
+  readonly resource: string;
+  /** Empty if its resource has none. */
+  readonly namespace: string;
+  readonly name: string;
+}
+
+export function addressOf(registry: string, key: string): Address | undefined {
+  const resource = resourceOf(key.slice(registry.length));
+  if (resource === undefined) return undefined;
+  const [name = '', namespace = ''] = key
+    .slice(registry.length + resource.length)
+    .split('/')
+    .reverse();
+  return { registry, resource, namespace, name };
 }

@@ -310,7 +310,9 @@ const OTHERS: Record<string, Mistake> = {
     );
     // As its note says, it is repeated if the namespace's controller was just deleting.
     const line = `undo --kubernetes-namespace=${shop.name} --rev=${good} --yes`;
-    assert.match(await store.kvorum(line), /may delete once more/);
+    const { stdout, exitCode } = await store.run(line);
+    assert.match(stdout, /may delete once more/);
+    assert.equal(exitCode, stdout.includes('deleted again') ? 1 : 0, stdout);
     await store.kvorum(line);
   },
 };

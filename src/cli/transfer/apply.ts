@@ -1,10 +1,16 @@
 import { sleep } from '../../base/clock.js';
 import { asError, GrpcCode } from '../../base/errors.js';
-import { isRolloutRecord, objectOf, readable } from '../../kubernetes/restore/index.js';
+import {
+  isRolloutRecord,
+  MAX_OBJECTS,
+  objectOf,
+  readable,
+} from '../../kubernetes/restore/index.js';
 import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
+import type { Change } from './change.js';
 import { isRefusal } from './cluster.js';
-import type { Change, Plan } from './plan.js';
+import type { Plan } from './plan.js';
 import { inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
 
@@ -22,21 +28,24 @@ const MAX_RENEWALS = 20;
 /** `done`: the key is as wanted. The others say why it was left alone. */
 export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
 
+export interface Applied extends Record<Outcome, Tally> {
+  /** The keys of objects that were not written, in Latin-1. */
+  readonly unwritten: Set<string>;
+}
+
 /**
  * Carries out a plan. Each key has a transaction of its own that compares its revision first. So a
  * write may be repeated when its answer is lost, and every object has its own revision, as
  * Kubernetes' watchers assume.
  * @throws CallError
  */
-export async function applyPlan(
-  plan: Plan,
-  onProgress: (done: number) => void,
-): Promise<Record<Outcome, Tally>> {
+export async function applyPlan(plan: Plan, onProgress: (done: number) => void): Promise<Applied> {
   const keys = {
     done: new Tally(),
     changed: new Tally(),
     ended: new Tally(),
     tooLarge: new Tally(),
+    unwritten: new Set<string>(),
   };
   const { cluster } = plan.present;
   let done = 0;
@@ -46,7 +55,18 @@ export async function applyPlan(
     for await (const batch of inBatches(writes)) {
       const results = await Promise.allSettled(
         batch.map(async (change) => {
-          keys[await write(plan, change)].add(change.key);
+          const name = change.key.toString('latin1');
+          const isOrphan = plan.objects.protection
+            .neededOwnersOf(name)
+            .some((owner) => keys.unwritten.has(owner));
+          const outcome = isOrphan ? 'changed' : await write(plan, change);
+          keys[outcome].add(change.key);
+          if (
+            outcome !== 'done' &&
+            change.place.id !== undefined &&
+            keys.unwritten.size < MAX_OBJECTS
+          )
+            keys.unwritten.add(name);
         }),
       );
       for (const [at, result] of results.entries()) {
@@ -62,8 +82,11 @@ export async function applyPlan(
   return keys;
 }
 
-/** The objects of Kubernetes that were to be written, but are gone or made anew. Those with a lease may end. */
-export async function missingObjects(plan: Plan): Promise<Tally> {
+/**
+ * The objects of Kubernetes that were written, but are gone, going or recreated. Those with a lease may end, and
+ * running controllers may replace their own.
+ */
+export async function missingObjects(plan: Plan, { unwritten }: Applied): Promise<Tally> {
   const missing = new Tally();
   for await (const batch of inBatches(plan.changes())) {
     const objects = batch.filter(
@@ -71,11 +94,16 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
     );
     await Promise.all(
       objects.map(async ({ key, value, place }) => {
+        if (unwritten.has(key.toString('latin1'))) return;
         const [now] = (await plan.present.cluster.call(KV.methods.range, { key })).kvs;
         // A controller may have made another object of that name.
         const { id, isBeingDeleted } = readable(objectOf(now)) ?? {};
-        const isGoing = isBeingDeleted && !readable(objectOf({ value }))?.isBeingDeleted;
-        if (now === undefined || isGoing || (place.id && id && id !== place.id)) missing.add(key);
+        // An import copies a terminating object as it is.
+        const isCopy = plan.options.isImport && readable(objectOf({ value }))?.isBeingDeleted;
+        const isGoing = isBeingDeleted && !isCopy;
+        const isMissing = now === undefined || isGoing || (place.id && id && id !== place.id);
+        if (isMissing && !(await plan.objects.controllers.namespaceKeeping({ key, value })))
+          missing.add(key);
       }),
     );
   }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { isatty } from 'node:tty';
 import { isUrl, sourceFileAt, unpacked } from '../../backup/index.js';
+import { bytesOfText } from '../../base/byte-text.js';
 import { systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
@@ -89,7 +90,8 @@ export const importKeys: Command = {
     if (path === undefined || given.length > 1) {
       throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
     }
-    const run = new PlanRun(options, terminal, { scope: { isImport: true } });
+    const namedKey = bytesOfText(options.text('dest-prefix'));
+    const run = new PlanRun(options, terminal, { scope: { isImport: true, namedKey } });
     const renaming = new Renaming(options);
     const cluster = await connect(session);
     const reader = new EntryReader(options.boolean('allow-empty-values'));
@@ -164,7 +166,7 @@ export const undo: Command = {
       source,
       until,
       endAfter,
-      scope: { named: selection.prefix },
+      scope: { named: selection.prefix, namedKey: selection.prefix },
     });
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(

@@ -1,20 +1,27 @@
 /** Applies the rules of `kubernetes/restore` to the writes of a plan, and collects their warnings. */
 import { bytesOfText } from '../../base/byte-text.js';
+import { type Address, addressOf } from '../../kubernetes/index.js';
 import {
   bringsBackUid,
   Controllers,
+  Dependents,
   type Doubt,
   Encodings,
+  type Harm,
   type ObjectWrite,
+  Protection,
+  readable,
   type Scope,
+  type StoredObject,
   type StoreReader,
   Surveys,
   sideEffectsOf,
 } from '../../kubernetes/restore/index.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { isRefusal } from './cluster.js';
+import { namespaceRanges } from './selection.js';
 import { type Entry, keysIn, rangeOfKey, rangeOfPrefix, type State, type Wanted } from './state.js';
-import { shortKey, Tally } from './tally.js';
+import { EVENT, shortKey, Tally } from './tally.js';
 
 /** Further reasons are reported as one. */
 const MAX_REASONS = 20;
@@ -25,7 +32,20 @@ const BYPASS =
 const ABSENT_OWNERS =
   'note: if a deleted object owns others, restart kube-controller-manager, best before the write. It remembers that owner as deleted, and may delete what it owns\n';
 
+const UNSEEN_DEPENDENTS =
+  'warning: this user may not read all objects. A claim that belongs to a deleted or replaced object goes unnoticed, and Kubernetes deletes it\n';
+const HOW_TO_NAME = {
+  undo: 'To change such a key anyway, name it: run "undo KEY" with the same flags, but without --prefix, --kubernetes-namespace and --yes.\n',
+  import:
+    'To change such a key anyway, name it: import the file with --prefix=KEY --dest-prefix=KEY.\n',
+};
+
+/** `waiting`: {@link ObjectChecks.findOrphans} decides. */
+type Verdict = 'allowed' | 'spared' | 'waiting';
+
 export interface CheckOptions extends Scope {
+  /** The operator has given this key, so it is written even if that ends its object. */
+  readonly namedKey?: Buffer;
   /** Also write objects that the API server may be unable to decode. */
   readonly allowsOtherEncodings?: boolean;
 }
@@ -34,7 +54,10 @@ export class ObjectChecks {
   readonly controllers: Controllers;
   readonly #surveys: Surveys;
   readonly #encodings: Encodings;
-  readonly #allowsOthers: boolean;
+  readonly protection: Protection;
+  readonly #options: CheckOptions;
+  /** By the reason. */
+  readonly #spared = new Map<string, Tally>();
   readonly #notes = new Set<string>();
   readonly #sideEffects = new Map<string, Tally>();
   readonly #doubts = new Map<string, Tally>();
@@ -45,13 +68,78 @@ export class ObjectChecks {
     this.#surveys = new Surveys(readerOf(present));
     this.#encodings = new Encodings(this.#surveys, (text) => shortKey(bytesOfText(text)));
     this.controllers = new Controllers(this.#surveys, options);
-    this.#allowsOthers = options.allowsOtherEncodings === true;
+    this.protection = new Protection(
+      new Dependents((registry, namespace) => this.#objectsIn(present, registry, namespace)),
+    );
+    this.#options = options;
+  }
+
+  /** The kind of the object at a key, or its resource if the value is encrypted or has not been read. */
+  async kindOf(key: Buffer, object?: StoredObject): Promise<string | undefined> {
+    const kind = readable(object)?.kind;
+    if (kind !== undefined) return kind.replace(/^(?:[^.]*|.*\.k8s\.io)\//, '');
+    const resource = (await this.#addressOf(key, object))?.resource.slice(0, -1);
+    return resource === 'events' ? EVENT : resource;
+  }
+
+  /** Whether a write may be made without destroying something outside the store. Calls must not overlap. */
+  async judge(change: ObjectWrite, isSameKey: boolean): Promise<Verdict> {
+    const object = change.current ?? change.wanted;
+    if (object === undefined) return 'allowed';
+    const write = { ...change, isSameKey, address: await this.#addressOf(change.key, object) };
+    const harm = await this.protection.harmOf(write);
+    if (harm === undefined || !this.#spares(write.key, harm))
+      return (await this.protection.expect(write)) ? 'waiting' : 'allowed';
+    this.protection.withhold(write);
+    return 'spared';
+  }
+
+  /** The keys, in Latin-1, of the waiting writes that must be left out. */
+  async findOrphans(): Promise<Set<string>> {
+    const keys = new Set<string>();
+    for (const [key, harm] of await this.protection.findOrphans(this.controllers.successors))
+      if (this.#spares(Buffer.from(key, 'latin1'), harm)) keys.add(key);
+    return keys;
+  }
+
+  #spares(key: Buffer, harm: Harm): boolean {
+    const isNamed = this.#options.namedKey?.equals(key) === true;
+    if (isNamed) count(this.#sideEffects, `named, and so changed although ${harm}`, key);
+    else count(this.#spared, `left alone, because ${harm}`, key);
+    return !isNamed;
+  }
+
+  async #addressOf(key: Buffer, object: StoredObject): Promise<Address | undefined> {
+    const text = key.toString('latin1');
+    const registry = await this.#surveys.registryOf(text, object !== undefined);
+    return registry === undefined ? undefined : addressOf(registry, text);
+  }
+
+  async *#objectsIn(state: State, registry: string, namespace: string): AsyncGenerator<Entry> {
+    const prefix = Buffer.from(registry, 'latin1');
+    const [all, events] = [
+      rangeOfPrefix(prefix),
+      rangeOfPrefix(Buffer.from(`${registry}events/`, 'latin1')),
+    ];
+    const withoutEvents = [
+      { key: all.key, rangeEnd: events.key },
+      { key: events.rangeEnd, rangeEnd: all.rangeEnd },
+    ];
+    try {
+      yield* keysIn(
+        state,
+        namespace === '' ? withoutEvents : await namespaceRanges(state, prefix, namespace),
+      );
+    } catch (error) {
+      if (!isRefusal(error, 'PermissionDenied')) throw error;
+      this.#notes.add(UNSEEN_DEPENDENTS);
+    }
   }
 
   /** Whether `wanted` may take the place of `current`. Calls must not overlap. */
   async admits(wanted: Wanted, current: Entry | undefined): Promise<boolean> {
     const doubt = await this.#encodings.doubtAbout(wanted, current);
-    const isLeftOut = doubt?.leavesOut === true && !this.#allowsOthers;
+    const isLeftOut = doubt?.leavesOut === true && !this.#options.allowsOtherEncodings;
     if (doubt !== undefined) this.#report(doubt, isLeftOut, wanted.key);
     if (!isLeftOut) this.#surveys.expect(wanted);
     return !isLeftOut;
@@ -73,6 +161,8 @@ export class ObjectChecks {
       ),
       ...[...this.#advice].map((line) => `${line}\n`),
       this.#hasLeftOut ? 'To write what is left out, add --allow-other-encodings.\n' : '',
+      ...[...this.#spared].map(([text, keys]) => `warning: ${keys.describe(text)}`),
+      this.#spared.size > 0 ? HOW_TO_NAME[this.#options.isImport ? 'import' : 'undo'] : '',
     ].join('');
   }
 

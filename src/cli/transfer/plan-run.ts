@@ -2,7 +2,6 @@
 import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
-import type { Scope } from '../../kubernetes/restore/index.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { shortDifference } from '../etcdctl/value-text.js';
@@ -16,12 +15,13 @@ import {
 } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { Terminal } from '../framework/terminal.js';
-import { applyPlan, missingObjects } from './apply.js';
+import { type Applied, applyPlan, missingObjects } from './apply.js';
 import { type Cluster, PresentState } from './cluster.js';
+import type { CheckOptions } from './object-checks.js';
 import { type EndedLeases, Plan } from './plan.js';
 import { type Source, tempDirectoryOf } from './source.js';
 import { FileSpool } from './spool.js';
-import { keysText, Tally, type Values } from './tally.js';
+import { type Explain, keysText, Tally } from './tally.js';
 
 export const PLAN_OPTIONS = [
   booleanOption('dry-run', 'only show what would change'),
@@ -43,7 +43,7 @@ export const PLAN_OPTIONS = [
 
 /** What differs between `undo` and `import`. */
 interface Origin {
-  readonly scope: Scope;
+  readonly scope: CheckOptions;
   /** See {@link Source.sameMomentFlag}. */
   readonly source?: Pick<Source, 'sameMomentFlag'>;
   /** The default of `--unchanged-since`. */
@@ -132,8 +132,9 @@ export class PlanRun {
 
   /** Only a preview shows values: the output of a run that writes often ends up in a log. */
   async show(plan: Plan, isPreview: boolean): Promise<void> {
-    const { keys, leased } = plan;
+    const { keys, leased, summary } = plan;
     const explain = isPreview ? valuePreview() : undefined;
+    this.#terminal.write(summary.describeKinds());
     if (this.#options.boolean('list')) {
       for await (const { action, key } of plan.changes()) {
         this.#terminal.write(`${action.padEnd(8)}${showKey(key)}\n`);
@@ -146,9 +147,7 @@ export class PlanRun {
         ? `with an ended lease, which is granted again for ${formatDuration(this.#endedLeases * 1000)}`
         : 'to become permanent, because the lease has ended';
     const parts = [
-      keys.create.describe('to create', explain),
-      keys.replace.describe('to replace', explain),
-      keys.delete.describe('to delete', explain),
+      summary.describe(explain),
       line(leased.alive, 'to return to a lease that still lives, and to end with it'),
       line(leased.ended, instead),
       keys.ended.describe('left out, because the lease has ended (see --ended-leases)'),
@@ -157,12 +156,15 @@ export class PlanRun {
       keys.running.describe(
         "kept as Kubernetes' controllers have them (to take one back, undo its key alone)",
       ),
+      summary.describeEvents(explain),
       line(keys.same.count, 'already right'),
       this.#origin.until !== undefined && plan.present.mayMissDeletions && keys.create.count > 0
         ? UNSEEN_DELETIONS
         : '',
       plan.objects.describe(),
-      plan.writes + keys.unsafe.count === 0 ? 'Nothing to change.\n' : '',
+      plan.writes + keys.unsafe.count === 0
+        ? `Nothing ${keys.spared.count > 0 ? 'else ' : ''}to change.\n`
+        : '',
     ];
     this.#terminal.write(parts.join(''));
   }
@@ -171,18 +173,20 @@ export class PlanRun {
     return `Nothing was changed. To do this, add: ${this.#sameMomentFlag}--yes --unchanged-since=${options.since}`;
   }
 
-  /** @throws CommandError if the cluster refuses a key, or an object is left out */
+  /** @throws CommandError if the cluster refuses a key, or an object is left out or does not stay */
   async apply(plan: Plan): Promise<void> {
-    if (plan.writes > 0) await this.#write(plan);
+    const missing = plan.writes > 0 ? await this.#write(plan) : 0;
     const { count } = plan.keys.unsafe;
-    if (count > 0)
-      throw new CommandError(
-        EXIT.error,
+    const failures = [
+      count > 0 &&
         `${keysText(count)} left out, which the API server may be unable to read: see the warning above`,
-      );
+      missing > 0 && `${keysText(missing)} did not stay: see the list above`,
+    ].filter(Boolean);
+    if (failures.length > 0) throw new CommandError(EXIT.error, failures.join('. '));
   }
 
-  async #write(plan: Plan): Promise<void> {
+  /** Returns the number of objects that did not stay. */
+  async #write(plan: Plan): Promise<number> {
     const terminal = this.#terminal;
     const again = `run the command again with ${this.#sameMomentFlag}--unchanged-since=${plan.options.since}`;
     terminal.writeError(`Writing. If this is interrupted, ${again}\n`);
@@ -194,14 +198,13 @@ export class PlanRun {
     });
     const missing =
       plan.order.hasObjects && keys.tooLarge.count === 0
-        ? await this.#lookAgain(plan)
+        ? await this.#lookAgain(plan, keys)
         : new Tally();
     const parts = [
       keys.changed.describe('changed meanwhile, and left alone'),
       keys.ended.describe('left out, because the lease has ended meanwhile'),
       keys.tooLarge.describe('too large for a transaction'),
-      missing.describe('deleted again, or made anew by a controller'),
-      `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes + plan.keys.unsafe.count)}.\n`,
+      missing.describe('deleted again, or recreated by a controller'),
     ];
     terminal.write(parts.join(''));
     if (missing.first !== undefined) {
@@ -216,21 +219,30 @@ export class PlanRun {
         'note: if the namespace was terminating, its controller may delete once more. Check in a minute, without --yes and --unchanged-since\n',
       );
     }
+    const done = groupDigits(keys.done.count - missing.count);
+    const spared = plan.keys.spared.count;
+    const sentences = [
+      `Done: ${done} of ${keysText(plan.writes + plan.keys.unsafe.count)}.`,
+      spared > 0 && `${groupDigits(spared)} more left alone: see the warning above.`,
+      missing.count > 0 && `${keysText(missing.count)} did not stay.`,
+    ];
+    terminal.write(`${sentences.filter(Boolean).join(' ')}\n`);
     if (keys.tooLarge.count > 0) {
       const advice = `raise --max-request-bytes on the members and here, and ${again}`;
       throw new CommandError(EXIT.error, `${keysText(keys.tooLarge.count)} not written: ${advice}`);
     }
+    return missing.count;
   }
 
-  async #lookAgain(plan: Plan): Promise<Tally> {
-    this.#terminal.writeError('Looking whether the objects stay\n');
+  async #lookAgain(plan: Plan, applied: Applied): Promise<Tally> {
+    this.#terminal.writeError('Checking that the objects still exist\n');
     await sleep(systemClock, CONTROLLERS_MS);
-    return missingObjects(plan);
+    return missingObjects(plan, applied);
   }
 }
 
 /** Shows the differences of values, and only their sizes once it has read {@link MAX_PREVIEW_BYTES}. */
-function valuePreview(): (values: Values, key: Buffer) => string[] {
+function valuePreview(): Explain {
   let leftBytes = MAX_PREVIEW_BYTES;
   return ([current, wanted], key) => {
     const sizesBytes = [current, wanted].flatMap((value) => value?.length ?? []);

@@ -1,38 +1,24 @@
-import { bytesOfText } from '../../base/byte-text.js';
 import { crc32c } from '../../base/crc32c.js';
-import { NO_OBJECT, objectOf, type Place, WriteOrder } from '../../kubernetes/restore/index.js';
+import {
+  NO_OBJECT,
+  type ObjectWrite,
+  objectOf,
+  type Place,
+  readable,
+  WriteOrder,
+} from '../../kubernetes/restore/index.js';
 import { Lease } from '../../proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
+import { ACTIONS, type Action, type Change, decode, encode, isWrite } from './change.js';
 import type { PresentState } from './cluster.js';
 import { type CheckOptions, ObjectChecks } from './object-checks.js';
 import type { Spool } from './spool.js';
 import { EMPTY, type Entry, inBatches, rangeOfKey, type State, type Wanted } from './state.js';
-import { shortKey, Tally } from './tally.js';
-
-/** The first three write. `unsafe`: the API server may be unable to decode it. `running`: left to Kubernetes' controllers. */
-const ACTIONS = [
-  'create',
-  'replace',
-  'delete',
-  'same',
-  'changed',
-  'ended',
-  'newer',
-  'unsafe',
-  'running',
-] as const;
-export type Action = (typeof ACTIONS)[number];
-const isWrite = (action: Action): boolean => ACTIONS.indexOf(action) < 3;
+import { EVENT, shortKey, Tally } from './tally.js';
+import { WriteSummary } from './write-summary.js';
 
 /** What becomes of a key whose lease the cluster lacks. A number grants the lease again, for so many seconds. */
 export type EndedLeases = 'skip' | 'permanent' | number;
-
-export interface Change extends Entry {
-  readonly action: Action;
-  /** The `modRevision` that the key must still have; 0: it must not exist. */
-  readonly guard: number;
-  readonly place: Place;
-}
 
 export interface Stage {
   readonly writes: AsyncIterable<Change>;
@@ -60,6 +46,12 @@ const SET_ENTRY_BYTES = 64;
 const isSame = (current: Entry | undefined, wanted: Entry): boolean =>
   current?.lease === wanted.lease && current.value.equals(wanted.value);
 
+function objectWriteOf(decision: Decision, current: Entry | undefined): ObjectWrite {
+  const deletes = decision.action === 'delete';
+  const wanted = deletes ? undefined : objectOf(decision);
+  return { key: decision.key, deletes, current: objectOf(current), wanted };
+}
+
 /**
  * The difference between wanted keys and a cluster. Making it changes nothing. It holds all that is to be written,
  * so a compaction of the source or a change of the file cannot stop the writing halfway.
@@ -68,6 +60,7 @@ export class Plan {
   readonly present: PresentState;
   readonly options: PlanOptions;
   readonly order = new WriteOrder();
+  readonly summary = new WriteSummary();
   readonly objects: ObjectChecks;
   readonly keys = Object.fromEntries(ACTIONS.map((action) => [action, new Tally()])) as Record<
     Action,
@@ -88,7 +81,10 @@ export class Plan {
     return this.keys.create.count + this.keys.replace.count + this.keys.delete.count;
   }
 
-  /** @throws Error if a key comes twice */
+  /**
+   * Call it once, with all wanted keys.
+   * @throws Error if a key comes twice
+   */
   async addWanted(
     entries: AsyncIterable<Wanted>,
     onProgress: (done: number) => void,
@@ -101,7 +97,8 @@ export class Plan {
       ]);
       for (const [at, entry] of batch.entries()) {
         const found = answers[at] as Found;
-        await this.#add(await this.#decide(entry, found, ended.has(entry.lease)), found.current);
+        const decision = await this.#decide(entry, found, ended.has(entry.lease));
+        await this.#add(decision, found.current, entry.createRevision);
         isAscending &&= previous.compare(entry.key) < 0;
         previous = entry.key;
         keyBytes += entry.key.length + SET_ENTRY_BYTES;
@@ -109,6 +106,7 @@ export class Plan {
       done += batch.length;
       onProgress(done);
     }
+    if (this.keys.waiting.count > 0) await this.#decideWaiting();
     if (!isAscending) await this.#refuseDuplicates(Math.ceil(keyBytes / ROUND_BYTES));
   }
 
@@ -134,7 +132,10 @@ export class Plan {
 
   /** Every key that was added. */
   async *changes(): AsyncGenerator<Change> {
-    for await (const record of this.#spool.records()) yield decode(record);
+    for await (const record of this.#spool.records()) {
+      const change = decode(record);
+      if (change.action !== 'waiting') yield change;
+    }
   }
 
   /** The writes in stages. A stage may begin when the one before it is complete. */
@@ -213,7 +214,9 @@ export class Plan {
     if (isSame(current, wanted)) return { ...wanted, action: 'same' };
     const value = await this.objects.controllers.valueFor(entry, current?.value);
     if (value === undefined) return { ...wanted, action: 'running' };
-    if (isSame(current, { ...wanted, value })) return { ...wanted, action: 'same' };
+    // The API server gives an Event that recurs a later lease.
+    const hasRecurred = value === current?.value && readable(objectOf(current))?.kind === EVENT;
+    if (hasRecurred || isSame(current, { ...wanted, value })) return { ...wanted, action: 'same' };
     if (hasChanged)
       return { ...wanted, action: (await this.hasBecome(wanted, current)) ? 'same' : 'changed' };
     if (!(await this.objects.admits(entry, current))) return { ...wanted, action: 'unsafe' };
@@ -221,18 +224,55 @@ export class Plan {
     return { ...wanted, value, action: current === undefined ? 'create' : 'replace' };
   }
 
-  #add(decision: Decision, current: Entry | undefined): Promise<void> {
-    const { key, action } = decision;
-    if (!isWrite(action)) {
-      this.keys[action].add(key);
-      return this.#spool.add(encode({ ...decision, place: NO_OBJECT }));
+  async #add(
+    decision: Decision,
+    current: KeyValue | undefined,
+    createRevision?: number,
+  ): Promise<void> {
+    if (!isWrite(decision.action)) return this.#addUnwritten(decision);
+    const write = objectWriteOf(decision, current);
+    const isSameKey = current !== undefined && current.createRevision === createRevision;
+    const verdict = await this.objects.judge(write, isSameKey);
+    if (verdict === 'allowed') return this.#addWrite(decision, current, write);
+    if (verdict === 'spared') return this.#addUnwritten({ ...decision, action: 'spared' });
+    this.keys.waiting.add(decision.key);
+    return this.#spool.add(encode({ ...decision, action: 'waiting', place: NO_OBJECT }));
+  }
+
+  /** Adds each waiting write again, now that all owners are known. */
+  async #decideWaiting(): Promise<void> {
+    const orphans = await this.objects.findOrphans();
+    for await (const record of this.#spool.records()) {
+      const change = decode(record);
+      const { action, key, guard } = change;
+      if (action !== 'waiting') continue;
+      if (orphans.has(key.toString('latin1'))) {
+        await this.#addUnwritten({ ...change, action: 'spared' });
+        continue;
+      }
+      const current = guard === 0 ? undefined : (await this.present.range({ key })).kvs[0];
+      await this.#addWrite(change, current, objectWriteOf(change, current));
     }
-    const deletes = action === 'delete';
-    const wanted = deletes ? undefined : decision;
-    const write = { key, deletes, current: objectOf(current), wanted: objectOf(wanted) };
-    this.keys[action].add(key, [current?.value, wanted?.value]);
+  }
+
+  async #addUnwritten(decision: Decision): Promise<void> {
+    this.keys[decision.action].add(decision.key, await this.objects.kindOf(decision.key));
+    return this.#spool.add(encode({ ...decision, place: NO_OBJECT }));
+  }
+
+  async #addWrite(
+    decision: Decision,
+    current: Entry | undefined,
+    write: ObjectWrite,
+  ): Promise<void> {
+    const { key, value, guard } = decision;
+    const action = write.deletes ? 'delete' : guard === 0 ? 'create' : 'replace';
+    const object = write.wanted ?? write.current;
+    const kind = object && (await this.objects.kindOf(key, object));
+    this.keys[action].add(key);
+    this.summary.add(action, key, [current?.value, write.deletes ? undefined : value], kind);
     this.objects.addWrite(write);
-    return this.#spool.add(encode({ ...decision, place: this.order.placeOf(write) }));
+    return this.#spool.add(encode({ ...decision, action, place: this.order.placeOf(write) }));
   }
 
   async #endedLeases(batch: readonly Entry[]): Promise<ReadonlySet<bigint>> {
@@ -254,31 +294,4 @@ export class Plan {
       }
     }
   }
-}
-
-/** Where the fields of a spooled change begin. */
-const AT = { action: 0, guard: 1, lease: 9, keyBytes: 17, placeBytes: 21, key: 25 } as const;
-
-function encode({ action, place, guard, lease, key, value }: Change): Buffer {
-  const head = Buffer.allocUnsafe(AT.key);
-  const json = place === NO_OBJECT ? EMPTY : bytesOfText(JSON.stringify(place));
-  head.writeUInt8(ACTIONS.indexOf(action), AT.action);
-  head.writeDoubleLE(guard, AT.guard);
-  head.writeBigInt64LE(lease, AT.lease);
-  head.writeUInt32LE(key.length, AT.keyBytes);
-  head.writeUInt32LE(json.length, AT.placeBytes);
-  return Buffer.concat([head, key, json, isWrite(action) ? value : EMPTY]);
-}
-
-function decode(record: Buffer): Change {
-  const keyEnd = AT.key + record.readUInt32LE(AT.keyBytes);
-  const placeEnd = keyEnd + record.readUInt32LE(AT.placeBytes);
-  return {
-    action: ACTIONS[record.readUInt8(AT.action)] as Action,
-    guard: record.readDoubleLE(AT.guard),
-    lease: record.readBigInt64LE(AT.lease),
-    key: record.subarray(AT.key, keyEnd),
-    place: placeEnd === keyEnd ? NO_OBJECT : JSON.parse(record.toString('utf8', keyEnd, placeEnd)),
-    value: record.subarray(placeEnd),
-  };
 }

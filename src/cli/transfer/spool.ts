@@ -9,6 +9,7 @@ const LENGTH_BYTES = 4;
 /** Records that are written once and read several times, without staying in memory. */
 export interface Spool {
   add(record: Buffer): Promise<void>;
+  /** Records that are added meanwhile may be among them. */
   records(): AsyncIterable<Buffer>;
 }
 

@@ -14,14 +14,36 @@ export function shortKey(key: Buffer): string {
 /** The value that a key has, and the one that it will get; undefined if it does not exist. */
 export type Values = readonly [current: Buffer | undefined, wanted: Buffer | undefined];
 
-/** Counts keys, and remembers the first ones for a report. */
+export type Explain = (values: Values, key: Buffer) => readonly string[];
+
+export const EVENT = 'Event';
+
+interface Named {
+  readonly key: Buffer;
+  readonly values: Values | undefined;
+}
+
+/** Counts keys, and remembers the first ones for a report. Kinds of objects share the room evenly, and Events come last. */
 export class Tally {
   count = 0;
-  readonly #named: { readonly key: Buffer; readonly values: Values | undefined }[] = [];
+  readonly #kinds = new Map<string, Named[]>();
 
-  add(key: Buffer, values?: Values): void {
-    if (++this.count <= MAX_NAMED_KEYS)
-      this.#named.push({ key: Buffer.copyBytesFrom(key), values });
+  add(key: Buffer, kind = '', values?: Values): void {
+    const named = this.#kinds.get(kind) ?? [];
+    if (++this.count > MAX_NAMED_KEYS && (kind === EVENT || !this.#makeRoom(named.length))) return;
+    this.#kinds.set(kind, [...named, { key: Buffer.copyBytesFrom(key), values }]);
+  }
+
+  /** Forgets an Event, or a key of a kind that has at least two more than `count`. */
+  #makeRoom(count: number): boolean {
+    if (this.#kinds.get(EVENT)?.pop() !== undefined) return true;
+    const most = [...this.#kinds.values()].reduce((a, b) => (b.length > a.length ? b : a));
+    return most.length > count + 1 && most.pop() !== undefined;
+  }
+
+  get #named(): Named[] {
+    const others = [...this.#kinds].flatMap(([kind, named]) => (kind === EVENT ? [] : named));
+    return [...others, ...(this.#kinds.get(EVENT) ?? [])];
   }
 
   get first(): Buffer | undefined {
@@ -29,7 +51,7 @@ export class Tally {
   }
 
   /** Such as `2 keys to create:` and their names, each with the lines of `explain`; empty without keys. */
-  describe(what: string, explain?: (values: Values, key: Buffer) => readonly string[]): string {
+  describe(what: string, explain?: Explain): string {
     if (this.count === 0) return '';
     const rest = this.count - this.#named.length;
     const lines = this.#named.flatMap(({ key, values }) => [

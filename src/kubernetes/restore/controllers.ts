@@ -36,7 +36,7 @@ export class Controllers {
   readonly #surveys: Surveys;
   readonly #scope: Scope;
   /** See {@link withOwners}. At most one for each workload of the cluster. */
-  readonly #successors = new Map<string, string>();
+  readonly successors = new Map<string, string>();
 
   constructor(surveys: Surveys, scope: Scope) {
     this.#surveys = surveys;
@@ -57,7 +57,7 @@ export class Controllers {
     if (isTheirs && isRunningState({ ...wanted, value: current }, location)) return undefined;
     const value = asUpdate(wanted.value, current, await this.#keepsStatus(location));
     const [then, next] = [wanted, { value }].map((pair) => readable(objectOf(pair))?.id);
-    if (then && next && then !== next) this.#successors.set(then, next);
+    if (then && next && then !== next) this.successors.set(then, next);
     const keepsCustomStatus =
       value === current && isCustom(location) && !haveSameStatus(wanted.value, current);
     return keepsCustomStatus ? undefined : value;
@@ -65,7 +65,7 @@ export class Controllers {
 
   /** Completes a result of {@link valueFor}, once that has seen all owners. */
   withOwners(value: Buffer): Buffer {
-    return withOwners(value, this.#successors);
+    return withOwners(value, this.successors);
   }
 
   /** If an object is the state of running controllers: the key of its namespace. */

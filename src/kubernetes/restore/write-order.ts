@@ -1,3 +1,4 @@
+import { VOLUME_KEY } from '../keys.js';
 import type { Owner } from '../lifecycle.js';
 import { isNamespace, type ObjectWrite, readable } from './objects.js';
 
@@ -21,6 +22,8 @@ const STAGE = {
   inNewNamespace: 7 + 2 * MAX_DEPTH,
   newEndpointSlice: 13 + 4 * MAX_DEPTH,
   newNamespace: 14 + 4 * MAX_DEPTH,
+  /** Its claim may be in any namespace. */
+  opaqueVolume: 15 + 4 * MAX_DEPTH,
 } as const;
 
 /** Encrypted objects hide their owners. These resources usually have one; their keys end in `namespace/name`. */
@@ -59,7 +62,7 @@ export const NO_OBJECT: Place = { stage: STAGE.unowned };
  * deletions come first, to make room.
  *
  * 1. A namespace that exists, because it may be terminating, and would take its objects along.
- * 2. Owners before what they own, which the garbage collector would delete without them.
+ * 2. Owners before what they own, which the garbage collector would delete without them. Likewise a claim before its volume.
  * 3. The objects of a deleted namespace in stages of their own, so that no other write waits with them.
  * 4. A deleted namespace last. Until then no controller can create anything in it, such as a Secret with a new password.
  */
@@ -115,12 +118,16 @@ export class WriteOrder {
 
   /** Call it after {@link stages}. */
   stageOf({ stage, owners = [], namespace = '', isEndpointSlice }: Place, depth = 0): number {
-    const offset = this.#newNamespaces.has(namespace) ? STAGE.inNewNamespace : 0;
+    const offset = this.#offsetOf(namespace);
     // Its controller would delete a slice that waits for its pods.
     const earliest = offset > 0 && isEndpointSlice ? STAGE.newEndpointSlice : offset + stage;
     const after = (latest: number, owner: Owner): number =>
       Math.max(latest, this.#stageOfOwner(owner, offset, depth) + 1);
     return owners.reduce(after, earliest);
+  }
+
+  #offsetOf(namespace: string): number {
+    return this.#newNamespaces.has(namespace) ? STAGE.inNewNamespace : 0;
   }
 
   async #findOwners(places: () => AsyncIterable<Place>): Promise<void> {
@@ -133,12 +140,13 @@ export class WriteOrder {
     }
   }
 
-  #stageOfOwner({ id, kind }: Owner, offset: number, depth: number): number {
+  #stageOfOwner({ id, kind, namespace }: Owner, offset: number, depth: number): number {
     const place = this.#owners.get(id);
     // This owner is in the cluster already, or among the encrypted objects.
     if (place === undefined) {
       const isLate = this.#hasLateOpaque && LATE_OWNERS.includes(kind);
-      return offset + (isLate ? STAGE.opaqueOwned : STAGE.unowned);
+      const start = namespace === undefined ? offset : this.#offsetOf(namespace);
+      return start + (isLate ? STAGE.opaqueOwned : STAGE.unowned);
     }
     if (!this.#ownerStages.has(id)) {
       // Ends a circle of owners.
@@ -150,6 +158,7 @@ export class WriteOrder {
 }
 
 function guessStage(key: string): number {
+  if (VOLUME_KEY.test(key)) return STAGE.opaqueVolume;
   if (USUALLY_OWNING.test(key)) return STAGE.opaqueOwning;
   if (USUALLY_OWNED.test(key)) return STAGE.opaqueOwned;
   return CUSTOM_RESOURCE.test(key) ? STAGE.opaqueCustom : STAGE.unowned;

@@ -41,7 +41,7 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
     ...{ member, client, run },
     async kvorum(line: Line, input = '') {
       const { exitCode, stdout, stderr } = await run(line, input);
-      assert.equal(exitCode, 0, stderr);
+      assert.equal(exitCode, 0, stdout + stderr);
       return stdout;
     },
     async refuses(line: Line, message: RegExp, input = '') {

@@ -257,19 +257,21 @@ describe('undo', () => {
         ...words,
       ]);
     const onError = (text: string) => {
-      if (!text.startsWith('Looking')) return;
+      if (!text.startsWith('Checking that')) return;
       etcdctl('del', '/registry/pods/a/b');
       etcdctl('put', '/registry/pods/a/d', pod('new'));
     };
     const [undo] = /undo .*/.exec(await store.kvorum('history --prefix /registry/')) ?? [];
-    const { stdout } = await store.run(`${undo} --yes`, '', onError);
+    const { stdout, stderr, exitCode } = await store.run(`${undo} --yes`, '', onError);
+    assert.match(stderr, /2 keys did not stay.*\n$/);
+    assert.equal(exitCode, 1);
     assert.match(stdout, /restart kube-controller-manager/);
     assert.match(
       stdout,
-      /2 keys deleted again.*\n(?: {2}\/registry\/pods\/a\/[bd]\n){2}Done: 1 of 3/,
+      /2 keys deleted again.*\n(?: {2}\/registry\/pods\/a\/[bd]\n){2}note.*\nDone: 1 of 3 keys\. 2 keys did not stay\.\n$/,
     );
     const [, flag] = /once more with (\S+)\. That also takes back/.exec(stdout) ?? [];
-    assert.match(await store.kvorum(`${undo} ${flag}`), /^1 key to create.*1 key to replace/s);
+    assert.match(await store.kvorum(`${undo} ${flag}`), /^1 key to create.*1 key to replace/ms);
   });
 
   it('explains a wrong command line, and changes nothing', async () => {

@@ -1,0 +1,123 @@
+/** Reads which objects have something outside the store, and with which others Kubernetes would delete them. */
+import { type Address, addressOf } from '../keys.js';
+import type { Owner } from '../lifecycle.js';
+import { objectOf, readable, type StoredObject, type StoredPair } from './objects.js';
+
+/** About 200 MB, and several times what Kubernetes is made for. */
+export const MAX_OBJECTS = 1_000_000;
+/** Each namespace takes some calls for each resource. For more of them, one pass over the cluster is quicker. */
+const MAX_SINGLE_NAMESPACES = 20;
+
+/** These only order deletions or count pods. */
+const INNER_FINALIZERS = ['foregroundDeletion', 'orphan', 'batch.kubernetes.io/job-tracking'];
+const STORAGE_KEY = /\/persistentvolume(?:s|claims\/[^/]+)\/[^/]+$/;
+const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
+
+export const isStorage = (key: Buffer, object: StoredObject): boolean =>
+  object === 'opaque'
+    ? STORAGE_KEY.test(key.toString('latin1'))
+    : /^PersistentVolume(?:Claim)?$/.test(object?.kind ?? '');
+
+export const hasFinalizer = (object: StoredObject): boolean =>
+  readable(object)?.finalizers.some((name) => !INNER_FINALIZERS.includes(name)) === true;
+
+/**
+ * An encrypted object hides its UID, so a reference finds it by its name. The first letters of a kind are those of its
+ * resource, and tell a StatefulSet from the Secret of the same name.
+ */
+const aliasOf = (kind: string, namespace: string, name: string): string =>
+  `${kind.slice(0, 3).toLowerCase()}/${namespace}/${name}`;
+
+export const idOf = ({ resource, namespace, name }: Address, object: StoredObject): string =>
+  readable(object)?.id ?? aliasOf(resource.replace(/^.*\.[^/]*\//, ''), namespace, name);
+
+/** What {@link idOf} may give for the owner of an object in `namespace`. */
+export const idsOf = (owner: Owner, namespace: string): string[] => [
+  owner.id,
+  ...[owner.namespace ?? namespace, ''].map((each) => aliasOf(owner.kind, each, owner.name)),
+];
+
+/** The objects that exist now, in one namespace or, for '', everywhere. Events may be missing. */
+export type ReadObjects = (registry: string, namespace: string) => AsyncIterable<StoredPair>;
+
+interface Found {
+  readonly namespace: string;
+  readonly owners: readonly Owner[];
+  readonly isBeingDeleted: boolean;
+}
+
+/** It reads objects only when it is asked about them. Calls must not overlap. */
+export class Dependents {
+  readonly #readObjects: ReadObjects;
+  readonly #readScopes = new Set<string>();
+  readonly #objects = new Map<string, Found>();
+  /** The ids of storage and of objects with finalizers, and those of their owners at any distance. */
+  readonly #needed = new Set<string>();
+  /** The paths of their namespaces and CustomResourceDefinitions. */
+  readonly #containers = new Set<string>();
+  readonly #namespacesWithOpaqueClaims = new Set<string>();
+
+  constructor(readObjects: ReadObjects) {
+    this.#readObjects = readObjects;
+  }
+
+  /** Whether the garbage collector would delete storage or an object with a finalizer after this one. */
+  async isNeededOwner(address: Address, object: StoredObject): Promise<boolean> {
+    const { registry, resource, namespace } = address;
+    if (resource === 'events/') return false;
+    await this.#read(registry, namespace);
+    const mayOwnClaims = resource === 'statefulsets/' || resource.includes('.');
+    if (mayOwnClaims && this.#namespacesWithOpaqueClaims.has(namespace)) return true;
+    return this.#needed.has(idOf(address, object));
+  }
+
+  /** Whether it is the namespace or CustomResourceDefinition of such an object. */
+  async isNeededContainer({ registry, resource, name }: Address): Promise<boolean> {
+    if (resource !== 'namespaces/' && resource !== DEFINITIONS) return false;
+    await this.#read(registry, '');
+    return this.#containers.has(resource + name);
+  }
+
+  /** Whether an owner of the object at `address` is known to exist, and is not being deleted. */
+  async has(owner: Owner, { registry, namespace }: Address): Promise<boolean> {
+    for (const scope of [owner.namespace ?? namespace, '']) {
+      await this.#read(registry, scope);
+      const found = this.#objects.get(owner.id);
+      if (found !== undefined) return !found.isBeingDeleted;
+    }
+    return false;
+  }
+
+  async #read(registry: string, namespace: string): Promise<void> {
+    const scopes = this.#readScopes;
+    if (scopes.has(registry) || scopes.has(registry + namespace)) return;
+    const scope = scopes.size < MAX_SINGLE_NAMESPACES ? namespace : '';
+    scopes.add(registry + scope);
+    for await (const pair of this.#readObjects(registry, scope)) this.#add(registry, pair);
+    // The loop also visits what it adds.
+    for (const id of this.#needed) {
+      const { owners = [], namespace = '' } = this.#objects.get(id) ?? {};
+      for (const each of owners.flatMap((owner) => idsOf(owner, namespace))) this.#needed.add(each);
+    }
+  }
+
+  #add(registry: string, pair: StoredPair): void {
+    const [address, object] = [addressOf(registry, pair.key.toString('latin1')), objectOf(pair)];
+    if (address === undefined || object === undefined) return;
+    if (this.#objects.size >= MAX_OBJECTS)
+      throw new Error('the cluster has too many objects to check their owners: take one namespace');
+    const { resource, namespace } = address;
+    const { owners = [], isBeingDeleted = false } = readable(object) ?? {};
+    // A copy, since a part of a JSON text keeps all of it in memory.
+    const [id, found] = structuredClone([
+      idOf(address, object),
+      { namespace, owners, isBeingDeleted },
+    ] as const);
+    this.#objects.set(id, found);
+    if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;
+    const [group, plural] = resource.split('/');
+    this.#needed.add(id);
+    this.#containers.add(`namespaces/${namespace}`).add(`${DEFINITIONS}${plural}.${group}`);
+    if (object === 'opaque' && namespace !== '') this.#namespacesWithOpaqueClaims.add(namespace);
+  }
+}

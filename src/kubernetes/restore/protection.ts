@@ -1,0 +1,165 @@
+/**
+ * A write to the store can be undone, but a deleted volume cannot. So a plan must not end an object that has something
+ * outside the store: a claim, a volume, or one with a finalizer. Nor must it make Kubernetes end one.
+ */
+import { type Address, VOLUME_KEY } from '../keys.js';
+import type { Owner } from '../lifecycle.js';
+import {
+  type Dependents,
+  hasFinalizer,
+  idOf,
+  idsOf,
+  isStorage,
+  MAX_OBJECTS,
+} from './dependents.js';
+import { type ObjectWrite, readable } from './objects.js';
+
+/** Each follows "because". */
+const HARMS = {
+  storage:
+    'the claim or volume would end or lose its binding, and Kubernetes may delete its storage',
+  finalizer: 'the object would end, and its finalizer stands for something outside the store',
+  owner:
+    'the object would end, and a claim, a volume or an object with a finalizer may belong to it',
+  scale: 'the StatefulSet would shrink, and delete the claims of its last pods',
+  orphan: 'its old owner or claim does not come back, so Kubernetes would delete it',
+} as const;
+export type Harm = (typeof HARMS)[keyof typeof HARMS];
+
+export interface CheckedWrite extends ObjectWrite {
+  /** Undefined unless the key is below the prefix of an API server. */
+  readonly address: Address | undefined;
+  /** The key has not been deleted since it had the wanted value. For an encrypted object, this stands for the UID. */
+  readonly isSameKey: boolean;
+}
+
+/** A write that gives an object owners which it does not have now. */
+interface Adoption {
+  readonly address: Address;
+  readonly id: string;
+  readonly owners: readonly Owner[];
+  /** No object has this id until the write. */
+  readonly isNewId: boolean;
+  /** Its deletion would destroy something outside the store. */
+  readonly isNeeded: boolean;
+}
+
+const isReplaced = ({ current, wanted, isSameKey }: CheckedWrite): boolean =>
+  current === 'opaque' || wanted === 'opaque' ? !isSameKey : current?.id !== wanted?.id;
+
+const isDeleted = ({ current, wanted }: ObjectWrite): boolean =>
+  wanted === undefined ||
+  (readable(wanted)?.isBeingDeleted === true && readable(current)?.isBeingDeleted !== true);
+
+const isVolume = ({ key, current, wanted }: ObjectWrite): boolean =>
+  isStorage(key, current ?? wanted) && VOLUME_KEY.test(key.toString('latin1'));
+
+function mayLoseClaim(write: ObjectWrite): boolean {
+  if (!isVolume(write)) return false;
+  const [now, then] = [write.current, write.wanted].map(readable);
+  return !now || !then || (now.claimId !== undefined && now.claimId !== then.claimId);
+}
+
+function dropsClaims({ current, wanted }: ObjectWrite): boolean {
+  const [now, then] = [current, wanted].map((object) => readable(object)?.ordinals);
+  if (now === undefined || then?.deletesOtherClaims !== true) return false;
+  return now.start < now.end && (now.start < then.start || now.end > then.end);
+}
+
+/**
+ * 1. {@link harmOf} judges each write by itself, and {@link expect} or {@link withhold} records the decision.
+ * 2. An owner may come later in the plan than what it owns. So {@link findOrphans} judges new owners at the end.
+ */
+export class Protection {
+  readonly #dependents: Dependents;
+  /** The ids that the plan writes, and those that stay away because their write is left out, each with its key. */
+  readonly #written = new Map<string, string>();
+  readonly #withheld = new Map<string, string>();
+  /** By key. */
+  readonly #adoptions = new Map<string, Adoption>();
+
+  constructor(dependents: Dependents) {
+    this.#dependents = dependents;
+  }
+
+  async harmOf(write: CheckedWrite): Promise<Harm | undefined> {
+    const { key, current, address } = write;
+    if (current === undefined) return undefined;
+    if (mayLoseClaim(write)) return HARMS.storage;
+    if (dropsClaims(write)) return HARMS.scale;
+    if (!isDeleted(write) && !isReplaced(write)) return undefined;
+    if (isStorage(key, current)) return HARMS.storage;
+    if (hasFinalizer(current)) return HARMS.finalizer;
+    if (address === undefined) return undefined;
+    const isNeeded =
+      (await this.#dependents.isNeededOwner(address, current)) ||
+      (isDeleted(write) && (await this.#dependents.isNeededContainer(address)));
+    return isNeeded ? HARMS.owner : undefined;
+  }
+
+  withhold(write: CheckedWrite): void {
+    const { address, wanted } = write;
+    if (address && wanted && isReplaced(write)) this.#remember(this.#withheld, address, write);
+  }
+
+  /** Returns true if the write has to wait for {@link findOrphans}. */
+  async expect(write: CheckedWrite): Promise<boolean> {
+    const { key, address, current, wanted } = write;
+    if (address === undefined || address.resource === 'events/' || isDeleted(write)) return false;
+    const id = this.#remember(this.#written, address, write);
+    const ownersNow = new Set(readable(current)?.owners.map((owner) => owner.id));
+    const owners = readable(wanted)?.owners.filter((owner) => !ownersNow.has(owner.id)) ?? [];
+    if (owners.length === 0) return false;
+    const isNeeded = isVolume(write) || !!(await this.harmOf({ ...write, wanted: undefined }));
+    const adoption = { address, id, owners, isNewId: isReplaced(write), isNeeded };
+    this.#adoptions.set(key.toString('latin1'), structuredClone(adoption));
+    return true;
+  }
+
+  /** The waiting writes that must not be made, by key. `successors` has the old UIDs that the plan replaces in references. */
+  async findOrphans(successors: ReadonlyMap<string, string>): Promise<Map<string, Harm>> {
+    const orphans = new Map<string, Harm>();
+    // An orphan may own others in turn.
+    for (let known = -1; known < orphans.size; ) {
+      known = orphans.size;
+      for (const [key, adoption] of this.#adoptions) {
+        if (!(await this.#lacksOwner(adoption, successors))) continue;
+        orphans.set(key, HARMS.orphan);
+        this.#adoptions.delete(key);
+        if (adoption.isNewId) this.#withheld.set(adoption.id, key);
+      }
+    }
+    return orphans;
+  }
+
+  /** The keys that must have been written before this one. A write can still fail, since others write too. */
+  neededOwnersOf(key: string): string[] {
+    const adoption = this.#adoptions.get(key);
+    if (adoption?.isNeeded !== true) return [];
+    const ids = adoption.owners.flatMap((owner) => idsOf(owner, adoption.address.namespace));
+    return ids.flatMap((id) => this.#written.get(id) ?? []);
+  }
+
+  async #lacksOwner(
+    { address, owners, isNeeded }: Adoption,
+    successors: ReadonlyMap<string, string>,
+  ): Promise<boolean> {
+    for (const old of owners) {
+      const owner = { ...old, id: successors.get(old.id) ?? old.id };
+      const ids = idsOf(owner, address.namespace);
+      if (ids.some((id) => this.#withheld.has(id))) return true;
+      if (!isNeeded || ids.some((id) => this.#written.has(id))) continue;
+      if (!(await this.#dependents.has(owner, address))) return true;
+    }
+    return false;
+  }
+
+  #remember(ids: Map<string, string>, address: Address, { key, wanted }: ObjectWrite): string {
+    if (ids.size >= MAX_OBJECTS)
+      throw new Error('there are too many objects to check their owners: take fewer at a time');
+    // A copy, since a part of a JSON text keeps all of it in memory.
+    const id = structuredClone(idOf(address, wanted));
+    ids.set(id, key.toString('latin1'));
+    return id;
+  }
+}

@@ -1,0 +1,233 @@
+/** Which objects a plan spares, and what its preview says. `kubernetes/undo-volumes` has the real controllers. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { KV, Lease } from '../../../src/proto/generated/etcdserverpb.js';
+import { CleanupList } from '../../support/cleanup.js';
+import { repositoryRoot } from '../../support/repository.js';
+import { numbered, type Store, startStore } from './support.js';
+
+type Objects = Record<string, string>;
+
+/** A UID begins with the object's kind. */
+const object = (uid: string, metadata = {}, fields = {}) =>
+  JSON.stringify({
+    apiVersion: 'v1',
+    kind: uid.split('-')[0],
+    metadata: { uid, ...metadata },
+    ...fields,
+  });
+const ownedBy = (uid: string) => ({
+  ownerReferences: [{ kind: uid.split('-')[0], name: 'a', uid }],
+});
+const claim = (id: string, metadata = {}) => object(`PersistentVolumeClaim-${id}`, metadata);
+function volume(id: string, persistentVolumeReclaimPolicy = 'Delete', namespace = 'n') {
+  const claimRef = { namespace, name: 'a', uid: `PersistentVolumeClaim-${id}` };
+  return object('PersistentVolume-1', {}, { spec: { claimRef, persistentVolumeReclaimPolicy } });
+}
+const encrypted = (text: string) => `k8s:enc:aescbc:v1:key1:${text.padEnd(32, '\0')}`;
+const FINALIZER = { finalizers: ['example.com/cleanup'] };
+const MARK = { deletionTimestamp: '2027-01-01T00:00:00Z' };
+const [CLAIM, VOLUME, SET] = [
+  'persistentvolumeclaims/n/a',
+  'persistentvolumes/a',
+  'statefulsets/n/a',
+];
+
+const cleanup = new CleanupList();
+let store: Store;
+let registries = 0;
+
+/** Writes `then` below a new prefix, deletes it, and writes `now`. */
+async function change(then: Objects, now: Objects) {
+  const prefix = `/r${++registries}/`;
+  const put = (objects: Objects) => {
+    const all = Object.entries({ 'namespaces/n': object('Namespace-1'), ...objects });
+    return store.put(Object.fromEntries(all.map(([key, value]) => [prefix + key, value])));
+  };
+  const revision = await put(then);
+  const file = await store.kvorum(`export --prefix=${prefix}`);
+  await store.kvorum(`del ${prefix} --prefix`);
+  await put(now);
+  return {
+    prefix,
+    revision,
+    file,
+    undo: `undo --prefix=${prefix} --rev=${revision} --delete-newer`,
+  };
+}
+
+/** For each key: its value then, its value now, and what `undo --delete-newer` does. */
+const SCENES: Record<string, Record<string, [string, string, string]>> = {
+  'an object with a finalizer, unless it only changes or the finalizer is an inner one': {
+    'services/specs/n/a': [object('Service-1'), object('Service-2', FINALIZER), 'spared'],
+    'services/specs/n/b': ['', object('Service-3', FINALIZER), 'spared'],
+    'services/specs/n/c': [object('Service-4'), object('Service-4', FINALIZER), 'replace'],
+    'services/specs/n/d': ['', object('Service-5', { finalizers: ['orphan'] }), 'delete'],
+    'services/specs/n/e': [object('Service-6', FINALIZER), object('Service-7'), 'replace'],
+  },
+  'a claim from a mark of deletion, but not from its removal': {
+    [CLAIM]: [claim('1', MARK), claim('1'), 'spared'],
+    [`${CLAIM}2`]: [claim('2'), claim('2', MARK), 'replace'],
+  },
+  'owners at any distance, also in a circle': {
+    'clusterroles/a': ['', object('ClusterRole-1', ownedBy('ConfigMap-1')), 'spared'],
+    'configmaps/n/a': ['', object('ConfigMap-1', ownedBy('ClusterRole-1')), 'spared'],
+    'configmaps/n/b': ['', object('ConfigMap-2'), 'delete'],
+    [CLAIM]: ['', claim('1', ownedBy('ConfigMap-1')), 'spared'],
+  },
+  'the definition of an object with a finalizer': {
+    'a.io/carts/n/a': ['', object('Cart-1', FINALIZER), 'spared'],
+    'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
+    'apiextensions.k8s.io/customresourcedefinitions/tills.a.io': ['', object('D-2'), 'delete'],
+  },
+  'what would belong to an old object that stays away': {
+    'configmaps/n/a': [object('ConfigMap-1', ownedBy('Secret-1')), '', 'spared'],
+    'secrets/n/a': [object('Secret-1', ownedBy('Service-1')), object('Secret-2'), 'spared'],
+    'services/specs/n/a': [object('Service-1'), object('Service-2', FINALIZER), 'spared'],
+  },
+  'the disk of a deleted volume whose claim stays away': {
+    [CLAIM]: [claim('1'), claim('2'), 'spared'],
+    [VOLUME]: [volume('1'), '', 'spared'],
+    [`${VOLUME}2`]: [volume('3', 'Retain'), '', 'create'],
+  },
+  'nothing whose owner comes back or exists': {
+    [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1'), 'replace'],
+    [`${CLAIM}2`]: [claim('2'), claim('2'), 'same'],
+    [VOLUME]: [volume('2'), volume('2', 'Retain'), 'replace'],
+    [SET]: [object('StatefulSet-1'), '', 'create'],
+  },
+  'encrypted storage, and what may own it': {
+    [CLAIM]: [encrypted('1'), encrypted('2'), 'spared'],
+    [VOLUME]: ['', encrypted('1'), 'spared'],
+    [SET]: ['', encrypted('1'), 'spared'],
+    'secrets/n/a': [encrypted('1'), encrypted('2'), 'replace'],
+  },
+  'an encrypted owner, but not the Secret of its name': {
+    [CLAIM]: ['', claim('1', ownedBy('StatefulSet-1')), 'spared'],
+    [SET]: [encrypted('1'), encrypted('2'), 'spared'],
+    'secrets/n/a': ['', encrypted('2'), 'delete'],
+  },
+};
+
+describe('a plan', { concurrency: 4 }, () => {
+  before(async () => {
+    store = await startStore(cleanup);
+  });
+  after(() => cleanup.run());
+
+  for (const [name, scene] of Object.entries(SCENES)) {
+    it(`spares ${name}`, async () => {
+      const column = (at: number): Objects =>
+        Object.fromEntries(
+          Object.entries(scene).flatMap(([key, row]) => (row[at] ? [[key, row[at]]] : [])),
+        );
+      const { undo } = await change(column(0), column(1));
+      const lines = (await store.kvorum(`${undo} --list`)).matchAll(/^(\w+) +\/r\d+\/(\S+)$/gm);
+      const actions = Object.fromEntries([...lines].map(([, action, key]) => [key, action]));
+      assert.deepEqual(actions, { 'namespaces/n': 'same', ...column(2) });
+    });
+  }
+
+  it('imports a claim that is named as advised, and not its neighbour', async () => {
+    const { prefix, file } = await change(
+      { [CLAIM]: claim('1'), [`${CLAIM}0`]: claim('2') },
+      { [CLAIM]: claim('3'), [`${CLAIM}0`]: claim('4') },
+    );
+    const [, flags = ''] =
+      /the file with (.*)\./.exec(await store.kvorum('import - -y', file)) ?? [];
+    const output = await store.kvorum(
+      `import - -y ${flags.replaceAll('KEY', prefix + CLAIM)}`,
+      file,
+    );
+    assert.match(output, /warning: 1 key named.*Done: 1 of 1 key\. 1 more left alone/s);
+    assert.deepEqual(Object.values(await store.content(prefix + CLAIM)), [claim('1'), claim('4')]);
+  });
+
+  for (const [name, form] of Object.entries({ plain: (text: string) => text, encrypted })) {
+    it(`writes a volume after its claim in a deleted namespace (${name})`, async () => {
+      const then = {
+        'namespaces/m': object('Namespace-2'),
+        'persistentvolumeclaims/m/a': form(claim('1')),
+        [VOLUME]: form(volume('1', 'Delete', 'm')),
+      };
+      const { prefix, undo } = await change(then, {});
+      await store.kvorum(`${undo} --yes --allow-other-encodings`);
+      const [first, second] = (await store.client.range(`${prefix}persistent`)).kvs;
+      assert.ok(Number(first?.modRevision) < Number(second?.modRevision));
+    });
+  }
+
+  it('decides each owned object once, also beyond the first block of its spool', async () => {
+    const large = object('Secret-1', ownedBy('Service-1'), { data: { a: 'a'.repeat(100_000) } });
+    const { prefix, undo } = await change(numbered('secrets/n/', 35, large), {});
+    assert.match(await store.kvorum(`${undo} --yes`), /Done: 35 of 35 keys\.\n$/);
+    assert.deepEqual(
+      await store.content(`${prefix}secrets/`),
+      numbered(`${prefix}secrets/n/`, 35, large),
+    );
+  });
+
+  it('leaves a volume out if somebody recreates its claim first', async () => {
+    const { prefix, undo } = await change({ [CLAIM]: claim('1'), [VOLUME]: volume('1') }, {});
+    const put = [
+      `--endpoints=${store.member.clientUrl}`,
+      '--command-timeout=60s',
+      'put',
+      prefix + CLAIM,
+      claim('2'),
+    ];
+    const { stdout, exitCode } = await store.run(`${undo} --yes`, '', (text) => {
+      if (text.startsWith('Writing.')) execFileSync(join(repositoryRoot, 'bin/etcdctl'), put);
+    });
+    assert.match(stdout, /2 keys changed meanwhile.*Done: 0 of 2 keys\.\n$/s);
+    assert.equal(exitCode, 0);
+    assert.deepEqual(Object.values(await store.content(`${prefix}persistent`)), [claim('2')]);
+  });
+
+  it('fails if it has brought back an object that is being deleted', async () => {
+    const { undo } = await change({ [CLAIM]: claim('1', MARK) }, {});
+    const { stdout, exitCode } = await store.run(`${undo} --yes`);
+    assert.match(stdout, /1 key did not stay\.\n$/);
+    assert.equal(exitCode, 1);
+  });
+
+  it('begins its preview with counts by kind, names each kind, and ends with Events', async () => {
+    const then = {
+      ...numbered('configmaps/n/', 30, object('ConfigMap-1')),
+      ...numbered('events/n/', 9, object('Event-1')),
+      ...numbered('secrets/n/', 2, object('Secret-1')),
+      'services/specs/n/a': object('Service-1'),
+      text: 'text',
+    };
+    const now = { 'services/specs/n/a': object('Service-2'), 'secrets/n/new': object('Secret-2') };
+    const output = await store.kvorum((await change(then, now)).undo);
+    assert.deepEqual(output.split('\n').slice(0, 6), [
+      'Changes by kind:',
+      '  ConfigMap: 30 to create',
+      '  Secret: 2 to create, 1 to delete',
+      '  Service: 1 to replace',
+      '  other keys: 1 to create',
+      '  Event: 9 to create',
+    ]);
+    const [others = '', events = ''] = output.split('9 keys of Events to create:');
+    assert.match(others, /secrets\/n\/0.*secrets\/n\/1.*and 13 more.*to replace.*to delete/s);
+    assert.deepEqual(
+      [others, events].map((text) => text.split('/events/').length - 1),
+      [0, 9],
+    );
+  });
+
+  it('leaves an Event that has recurred with its later lease', async () => {
+    const key = `${(await change({}, {})).prefix}events/n/a`;
+    const report = async (count: number) => {
+      const { id } = await store.client.call(Lease.methods.leaseGrant, { ttl: 3600 });
+      const value = Buffer.from(object('Event-1', {}, { count }));
+      return store.client.call(KV.methods.put, { key: Buffer.from(key), value, lease: id });
+    };
+    const { header } = await report(1);
+    await report(2);
+    assert.match(await store.kvorum(`undo ${key} --rev=${header?.revision}`), /Nothing to change/);
+  });
+});
