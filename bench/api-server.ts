@@ -54,6 +54,11 @@ export class ApiServer {
     return server;
   }
 
+  get pid(): number {
+    if (this.#child.pid === undefined) throw new Error('kube-apiserver does not run');
+    return this.#child.pid;
+  }
+
   /** Resolves to the body of the answer. @throws unless its status is one of success. */
   async call(method: string, path: string, body?: object): Promise<string> {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
