@@ -146,7 +146,7 @@ function readAsJson(text: string): StoredValue | undefined {
       return { is: 'object', encoding: 'json', object: json, unknownFields: [], repeatsName };
     return { is: 'json', json, repeatsName };
   } catch (error) {
-    // Valid, but too deep to read. It is not plain text: it may be a Secret.
+    // Valid, but too long to split into tokens. It is not plain text: it may be a Secret.
     if (!(error instanceof RangeError)) return undefined;
     const json = JSON.parse(text) as Value;
     if (isObject(json)) return { is: 'object', encoding: 'json', object: json, unknownFields: [] };

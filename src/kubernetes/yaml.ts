@@ -2,18 +2,10 @@
 /** Writes YAML like `kubectl get -o yaml`: sorted keys, lists without indentation, long texts unchanged. */
 
 /** A JSON value, with integers of any size. */
-export type Value =
-  | null
-  | boolean
-  | number
-  | bigint
-  | NumberText
-  | string
-  | readonly Value[]
-  | Fields;
+export type Value = null | boolean | number | bigint | RawJson | string | readonly Value[] | Fields;
 
-/** A number that JavaScript would round or spell differently: `1.10`, `1e400`. */
-export class NumberText {
+/** JSON that stays text: a number that JavaScript would round or respell (`1.10`, `1e400`), or a very deep part. */
+export class RawJson {
   readonly #text: string;
 
   constructor(text: string) {
@@ -130,7 +122,7 @@ function isList(value: Value): value is readonly Value[] {
 
 /** Whether a value is an object and not a list. */
 export function isFields(value: Value | undefined): value is Fields {
-  if (value instanceof NumberText) return false;
+  if (value instanceof RawJson) return false;
   return typeof value === 'object' && value !== null && !isList(value);
 }
 

@@ -3,7 +3,7 @@ import { readJson } from '../json.js';
 import { readFields, splitFields, type WholeField } from '../message-reader.js';
 import { messageType } from '../message-types.js';
 import { messageOf, PROTOBUF, readStoredValue } from '../stored-value.js';
-import { type Fields, isFields, NumberText, type Value } from '../yaml.js';
+import { type Fields, isFields, RawJson, type Value } from '../yaml.js';
 
 /** Such as `['metadata', 'annotations', 'a.io/b']`. */
 export type Path = readonly string[];
@@ -98,7 +98,7 @@ function withField(parent: Fields, [name = '', ...rest]: Path, value: Value | un
 
 /** Unlike `JSON.stringify`, it keeps every digit of a number. Names are sorted, so equal objects give equal texts. */
 export function toJson(value: Value | undefined = null): string {
-  if (value instanceof NumberText || typeof value === 'bigint') return String(value);
+  if (value instanceof RawJson || typeof value === 'bigint') return String(value);
   if (Array.isArray(value)) return `[${value.map((item) => toJson(item))}]`;
   if (!isFields(value)) return JSON.stringify(value);
   const names = Object.keys(value).sort();
