@@ -1,5 +1,10 @@
 import { useMemo, useState } from 'preact/hooks';
-import { layOutJson, toDocument, type YamlDocument } from '../src/kubernetes/index.js';
+import {
+  layOutJson,
+  toDocument,
+  uncompressed,
+  type YamlDocument,
+} from '../src/kubernetes/index.js';
 import { jsonParts, type Part, yamlParts } from './colours.js';
 import { sizeText } from './figures.js';
 import { bytesOf, decode, isText } from './keys.js';
@@ -33,7 +38,8 @@ export function Value({ pair }: { readonly pair: Pair }) {
     () => documentOf(pair, bytes, showsSecrets),
     [pair, bytes, showsSecrets],
   );
-  const forms = formsOf(document, bytes);
+  const plain = useMemo(() => uncompressed(bytes), [bytes]);
+  const forms = formsOf(document, plain);
   const form = chosen !== undefined && forms.includes(chosen) ? chosen : forms[0];
   const text = useMemo(() => textOf(form, bytes, document), [form, bytes, document]);
   // The list of live changes draws its values again with every event.
@@ -114,9 +120,9 @@ function textOf(form: Form | undefined, bytes: Uint8Array, document: YamlDocumen
     case 'hex':
       return hexText(bytes, MAX_HEX_BYTES);
     case 'text':
-      return decode(bytes);
+      return decode(uncompressed(bytes));
     case 'JSON':
-      return jsonText(bytes);
+      return jsonText(uncompressed(bytes));
     default:
       return document.text;
   }

@@ -1,4 +1,4 @@
-/** Converts bytes to text. Also works in browsers, which have no `Buffer`. */
+/** Converts bytes to text, and numbers to bytes. Also works in browsers, which have no `Buffer`. */
 
 /** Limit of arguments in one function call. */
 const CHUNK = 8192;
@@ -27,3 +27,6 @@ export function toExactText(bytes: Uint8Array): string | undefined {
     return undefined;
   }
 }
+
+export const toVarint = (value: number): number[] =>
+  value < 128 ? [value] : [128 + (value % 128), ...toVarint(Math.floor(value / 128))];

@@ -1,4 +1,5 @@
 import { toBase64, toText } from './bytes.js';
+import { uncompressed } from './compression.js';
 import { mayBeSecret, SecretMasker } from './secrets.js';
 import { readStoredValue, type StoredValue } from './stored-value.js';
 import { type Fields, isFields, toComment, toYaml, type Value, YamlError } from './yaml.js';
@@ -130,8 +131,8 @@ class Description {
     // The web UI shows a deletion as an empty value.
     if (masker === undefined || value.length === 0) return undefined;
     const hasKindOfSecret = stored.is === 'unreadable' && SECRET_KINDS.includes(stored.kind ?? '');
-    if (!masker.hasFoundSecret && !hasKindOfSecret && !mayBeSecret(toText(value), this.#key))
-      return undefined;
+    const mayHoldSecret = mayBeSecret(toText(uncompressed(value)), this.#key);
+    if (!masker.hasFoundSecret && !hasKindOfSecret && !mayHoldSecret) return undefined;
     const text = `${masker.placeholder(toBase64(value), value.length)}\n`;
     return { is: stored.is, notes, text, isMasked: true };
   }

@@ -1,3 +1,4 @@
+export { inflatedSizeOf, isCompressed, uncompressed } from './compression.js';
 export { type DocumentOptions, toDocument, type YamlDocument } from './document.js';
 export { layOutJson } from './json.js';
 export {

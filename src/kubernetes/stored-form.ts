@@ -1,4 +1,5 @@
 import { toText } from './bytes.js';
+import { isCompressed } from './compression.js';
 import { MessageError, readFields } from './message-reader.js';
 import { readStoredValue } from './stored-value.js';
 import { type Fields, isFields, type Value } from './yaml.js';
@@ -11,6 +12,8 @@ export interface StoredForm {
   readonly kmsKeyId?: string | undefined;
   /** Encryption hides the rest. */
   readonly encoding?: 'protobuf' | 'json' | 'cbor';
+  /** Whatever its algorithm, a frame needs Kubernetes 1.38. */
+  readonly compression?: 'framed';
   readonly apiVersion?: string;
   /** Of a CustomResourceDefinition: the versions that it defines, and those that its objects may have. */
   readonly definition?: {
@@ -34,15 +37,19 @@ export function storedFormOf(value: Uint8Array): StoredForm | undefined {
       encryption: stored.how || 'an unknown provider',
       kmsKeyId: kmsKeyIdOf(stored.how, value),
     };
+  const outer: StoredForm = {
+    encryption: '',
+    ...(isCompressed(value) && { compression: 'framed' }),
+  };
   if (stored.is === 'unreadable') {
     const [apiVersion] = stored.what.split(' ');
-    return stored.kind && apiVersion ? { encryption: '', apiVersion } : undefined;
+    return stored.kind && apiVersion ? { ...outer, apiVersion } : undefined;
   }
   if (stored.is !== 'object') return undefined;
   const { object } = stored;
   const isDefinition = object.kind === 'CustomResourceDefinition';
   return {
-    encryption: '',
+    ...outer,
     encoding: stored.encoding,
     apiVersion: String(object.apiVersion),
     ...(isDefinition && { definition: definitionOf(object) }),

@@ -1,5 +1,6 @@
 import { toExactText } from './bytes.js';
 import { CborError, isCbor, readCbor } from './cbor.js';
+import { isCompressed, openFrame } from './compression.js';
 import { MessageDecoder } from './decode.js';
 import { readJson } from './json.js';
 import { MessageError, readFields } from './message-reader.js';
@@ -41,6 +42,20 @@ const AES_BLOCK_BYTES = 16;
 
 /** Determines what a value is. Works for any bytes. */
 export function readStoredValue(value: Uint8Array): StoredValue {
+  if (!isCompressed(value)) return readPlain(value);
+  const content = openFrame(value);
+  if ('problem' in content) return unreadableFrame(content.problem);
+  const stored = readPlain(content);
+  if (stored.is === 'object' || stored.is === 'unreadable') return stored;
+  return unreadableFrame('its compressed data is no object');
+}
+
+/** An empty kind may be that of a Secret, so the value is masked under any key. */
+function unreadableFrame(reason: string): StoredValue {
+  return { is: 'unreadable', what: 'an object', kind: '', reason };
+}
+
+function readPlain(value: Uint8Array): StoredValue {
   const beginning = String.fromCharCode(...value.subarray(0, ENCRYPTED.length));
   if (beginning.startsWith(ENCRYPTED))
     return { is: 'encrypted', how: providerAndKey(value.subarray(ENCRYPTED.length)) };

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { diffLines } from 'diff';
 import { bytesOfText } from '../../base/byte-text.js';
 import { visibleJson } from '../../base/invisible.js';
-import { layOutJson, toDocument } from '../../kubernetes/index.js';
+import { isCompressed, layOutJson, toDocument, uncompressed } from '../../kubernetes/index.js';
 import type { KeyVersion } from '../../proto/generated/kvorumpb.js';
 import { needsQuotes, quoteVisibly } from './output/columns.js';
 import { formatBytes } from './output/rows.js';
@@ -34,7 +34,9 @@ const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
  * if it is not text. Secrets are masked; `key` tells those that cannot be read.
  */
 function textOf(value: Buffer, key?: Buffer, previous?: Buffer): string | undefined {
-  const isEncoded = [KUBERNETES_OBJECT, CBOR_OBJECT].some((start) => value.indexOf(start) === 0);
+  const isEncoded =
+    isCompressed(value) ||
+    [KUBERNETES_OBJECT, CBOR_OBJECT].some((start) => value.indexOf(start) === 0);
   if (
     isEncoded ||
     key?.includes('/secrets/') ||
@@ -128,7 +130,9 @@ function differenceLines(
   }
   if (newer === older) {
     if (!hasBoth) return ['(empty)'];
-    return [before.equals(after) ? '(unchanged)' : '(only hidden parts differ)'];
+    if (before.equals(after)) return ['(unchanged)'];
+    const isSame = Buffer.compare(uncompressed(before), uncompressed(after)) === 0;
+    return [isSame ? '(only the compression differs)' : '(only hidden parts differ)'];
   }
   const parts = hasBoth
     ? diffLines(withEnd(older), withEnd(newer), limit)

@@ -1,4 +1,6 @@
 /** Changes a few fields of a stored object. All others stay, also those of a newer Kubernetes. */
+import { toVarint } from '../bytes.js';
+import { compressed, isCompressed, uncompressed } from '../compression.js';
 import { readJson } from '../json.js';
 import { readFields, splitFields, type WholeField } from '../message-reader.js';
 import { messageType } from '../message-types.js';
@@ -14,6 +16,7 @@ const NOTHING = new Uint8Array();
 
 export class EditedObject {
   #fields: Fields;
+  readonly #isCompressed: boolean;
   /** Undefined for JSON and CBOR. */
   readonly #protobuf: { type: string; envelope: Uint8Array; message: Uint8Array } | undefined;
 
@@ -22,9 +25,10 @@ export class EditedObject {
     const stored = readStoredValue(value);
     if (stored.is !== 'object') throw new Error('the value is no object of Kubernetes');
     this.#fields = stored.object;
+    this.#isCompressed = isCompressed(value);
     const type = messageOf(String(stored.object.apiVersion), String(stored.object.kind));
     if (stored.encoding !== 'protobuf' || type === undefined) return;
-    const envelope = value.subarray(PROTOBUF.length);
+    const envelope = uncompressed(value).subarray(PROTOBUF.length);
     this.#protobuf = { type, envelope, message: contentOf(envelope, RAW_FIELD) };
   }
 
@@ -57,7 +61,7 @@ export class EditedObject {
   /** Sets an integer field, or a text in a map. */
   set(path: Path, value: number | string): void {
     this.#change(path, value, (number) => {
-      if (typeof value === 'number') return [Buffer.from([number * 8, value].flatMap(varint))];
+      if (typeof value === 'number') return [Buffer.from([number * 8, value].flatMap(toVarint))];
       const entry = [path.at(-1) ?? '', value].map((text, at) => field(at + 1, Buffer.from(text)));
       return [field(number, Buffer.concat(entry))];
     });
@@ -73,8 +77,14 @@ export class EditedObject {
     ]);
   }
 
-  /** CBOR becomes JSON, which every API server reads. */
+  /** A compressed object stays so: plain, it may exceed a quota or the limit of a request. */
   toBytes(): Buffer {
+    const plain = this.toPlainBytes();
+    return this.#isCompressed ? Buffer.from(compressed(plain)) : plain;
+  }
+
+  /** CBOR becomes JSON, which every API server reads. */
+  toPlainBytes(): Buffer {
     if (this.#protobuf === undefined) return Buffer.from(`${toJson(this.#fields)}\n`);
     const { envelope, message } = this.#protobuf;
     const isRaw = ({ number }: WholeField): boolean => number === RAW_FIELD;
@@ -162,8 +172,5 @@ function spliced(
 const contentOf = (message: Uint8Array, number: number): Uint8Array =>
   [...readFields(message)].findLast((part) => part.number === number)?.bytes ?? NOTHING;
 
-const varint = (value: number): number[] =>
-  value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
-
 const field = (number: number, content: Uint8Array): Uint8Array =>
-  Buffer.concat([Buffer.from([number * 8 + 2, content.length].flatMap(varint)), content]);
+  Buffer.concat([Buffer.from([number * 8 + 2, content.length].flatMap(toVarint)), content]);

@@ -16,6 +16,10 @@ const ADVICE = {
     BREAKS_LISTS,
     "Check that the API server's --encryption-provider-config can read these. If not, add their key or provider, and restart every kube-apiserver.",
   ],
+  compression: [
+    BREAKS_LISTS,
+    'Check that every kube-apiserver is 1.38 or later. Earlier ones cannot read compressed objects.',
+  ],
   kms: [BREAKS_LISTS, 'Check that the KMS still has the earlier key.'],
   renaming: [
     "The API server's cache takes an object under another name for the original. Make a copy with kubectl instead.",
@@ -98,7 +102,17 @@ export class Encodings {
         ? unsure('decoding', 'stored as cbor, which no object of their kind is now')
         : undefined,
     ];
-    return doubts.find((doubt) => doubt?.leavesOut) ?? doubts.find(Boolean);
+    const main = doubts.find((doubt) => doubt?.leavesOut) ?? doubts.find(Boolean);
+    const compression = await this.#compressionDoubt(form, target);
+    if (main === undefined || compression === undefined) return main ?? compression;
+    return { ...main, advice: [...main.advice, ...compression.advice] };
+  }
+
+  /** Plain objects prove nothing: since 1.38, an API server reads frames even if it writes none. */
+  async #compressionDoubt({ compression }: StoredForm, target: Target): Promise<Doubt | undefined> {
+    if (!compression || (await this.#search(target, 'compression', compression)).has(compression))
+      return undefined;
+    return unsure('compression', 'compressed, which no object of their kind is now');
   }
 
   #search(

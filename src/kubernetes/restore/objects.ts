@@ -1,4 +1,5 @@
 /** Recognises the objects of Kubernetes by their values, so the API server may have any `--etcd-prefix`. */
+import { isCompressed } from '../compression.js';
 import { type Lifecycle, lifecycleOf } from '../lifecycle.js';
 
 export interface StoredPair {
@@ -14,7 +15,9 @@ const PREFIXES = ['k8s', '\xd9\xd9\xf7'];
 
 /** Other values are not worth parsing. */
 export const mayBeObject = (value: Buffer): boolean =>
-  PREFIXES.includes(value.toString('latin1', 0, 3)) || value.includes('"apiVersion"');
+  PREFIXES.includes(value.toString('latin1', 0, 3)) ||
+  isCompressed(value) ||
+  value.includes('"apiVersion"');
 
 export const objectOf = (entry: Pick<StoredPair, 'value'> | undefined): StoredObject =>
   entry !== undefined && mayBeObject(entry.value) ? lifecycleOf(entry.value) : undefined;

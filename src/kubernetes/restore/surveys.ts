@@ -19,7 +19,7 @@ const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
 /** The keys of the other built-in resources do not name their group. */
 const BUILT_IN_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
 
-const TRAITS = ['encryption', 'kmsKeyId', 'encoding', 'apiVersion'] as const;
+const TRAITS = ['encryption', 'kmsKeyId', 'compression', 'encoding', 'apiVersion'] as const;
 export type Trait = (typeof TRAITS)[number];
 
 /** For each value of a trait, the newest revision of an object with it. */
@@ -92,6 +92,7 @@ export class Surveys {
       seen: {
         encryption: new Map(),
         kmsKeyId: new Map(),
+        compression: new Map(),
         encoding: new Map(),
         apiVersion: new Map(),
       },
