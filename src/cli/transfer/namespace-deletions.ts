@@ -64,7 +64,8 @@ export class NamespaceDeletions {
     revision: number,
   ): Promise<NamespaceDeletion | undefined> {
     const name = `${registry}namespaces/${namespace}`;
-    const all = this.#found.get(name) ?? (await this.#read(registry, namespace).catch(skip)) ?? [];
+    const all =
+      this.#found.get(name) ?? (await this.#read(registry, namespace).catch(skipUnreadable)) ?? [];
     this.#found.set(name, all);
     return all.find(({ lastGood = 0, end }) => lastGood < revision && revision <= end);
   }
@@ -73,7 +74,9 @@ export class NamespaceDeletions {
     if (!this.#isRegistry.has(registry) && this.#isRegistry.size < MAX_REGISTRIES) {
       const range = rangeOfPrefix(Buffer.from(`${registry}namespaces/`, 'latin1'));
       const request = { ...range, limit: 1, serializable: this.#serializable };
-      const answer = await this.#cluster.call(Inspect.methods.revisions, request).catch(skip);
+      const answer = await this.#cluster
+        .call(Inspect.methods.revisions, request)
+        .catch(skipUnreadable);
       this.#isRegistry.set(registry, (answer?.revisions.length ?? 0) > 0);
     }
     return this.#isRegistry.get(registry) === true;
@@ -140,8 +143,8 @@ export class NamespaceDeletions {
   }
 }
 
-/** Without the right to read a namespace, after a compaction, and on etcd, no deletion is known. */
-function skip(error: unknown): undefined {
+/** Without the right to read a key, after a compaction, and on etcd, no deletion is known. */
+export function skipUnreadable(error: unknown): undefined {
   const isExpected = isRefusal(error, 'PermissionDenied') || isRefusal(error, 'Compacted');
   if (!isExpected && !isUnknownMethod(error)) throw error;
 }

@@ -1,9 +1,8 @@
 /** `history --prefix`: the recent revisions below a prefix, and how to undo each. */
-import { isUtf8 } from 'node:buffer';
 import { bytesOfText } from '../../../base/byte-text.js';
 import { systemClock } from '../../../base/clock.js';
-import { INVISIBLE } from '../../../base/invisible.js';
 import { parseTime } from '../../../base/parse-time.js';
+import { shellBytes } from '../../../base/shell-bytes.js';
 import { shellLine } from '../../../base/shell-line.js';
 import { writtenText } from '../../../base/written-time.js';
 import { DEFAULT_REGISTRY } from '../../../kubernetes/index.js';
@@ -16,6 +15,7 @@ import { CommandError, EXIT } from '../../framework/exit.js';
 import { ownCommand } from '../../own-command.js';
 import { Cluster } from '../../transfer/cluster.js';
 import { type NamespaceDeletion, NamespaceDeletions } from '../../transfer/namespace-deletions.js';
+import { rangeOfPrefix } from '../../transfer/state.js';
 import { GLOBAL_OPTIONS } from '../global-options.js';
 import { type HistoryQuery, isUnknownMethod } from '../inspect-queries.js';
 import { showKey } from '../output/columns.js';
@@ -24,6 +24,7 @@ import { plainResult } from '../output/plain.js';
 import { changesText } from '../output/revision-text.js';
 import { keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
+import { TerminatingObjects, type UndoLines } from './history-of-objects.js';
 
 /** Limit of revisions per call. */
 const PAGE_REVISIONS = 1000;
@@ -48,8 +49,7 @@ interface Listing {
   readonly rows: readonly Row[];
 }
 
-async function ask(session: Session, { prefix, serializable, ...query }: Query): Promise<Listing> {
-  const cluster = new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
+async function ask(cluster: Cluster, { prefix, serializable, ...query }: Query): Promise<Listing> {
   const deletions = new NamespaceDeletions(cluster, serializable);
   const listed = new Set<NamespaceDeletion>();
   const revisions: RevisionSummary[] = [];
@@ -89,14 +89,7 @@ function connectionFlags({ options }: Session): string[] {
   });
 }
 
-/** Bytes that cannot be seen or typed get the escapes of bash and zsh. */
-function prefixFlag(bytes: Buffer): string {
-  const prefix = bytes.toString();
-  if (isUtf8(bytes) && !INVISIBLE.test(prefix)) return shellLine(`--prefix=${prefix}`);
-  const escaped = (byte: string): string =>
-    `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return `--prefix=$'${bytes.toString('latin1').replace(/[^\w/.-]/g, escaped)}'`;
-}
+const prefixFlag = (prefix: Buffer): string => shellBytes(prefix, '--prefix=');
 
 /** What a row says, and the flags of the `undo` that takes back exactly that. */
 function describe({ one, deletion }: Row, prefix: string): [changes: string, flags: string] {
@@ -126,6 +119,24 @@ function describe({ one, deletion }: Row, prefix: string): [changes: string, fla
   return [`namespace ${what}: ${key}, with its objects; ${start}`, flags.join(' ')];
 }
 
+/** As {@link describe}, but no object comes back with its `deletionTimestamp`. */
+async function describeWithObjects(
+  row: Row,
+  prefix: string,
+  objects: TerminatingObjects,
+): Promise<UndoLines> {
+  const { one, deletion } = row;
+  const [changes, flags] = describe(row, prefix);
+  if (deletion === undefined && one.puts + one.deletions === 1) {
+    const { notes, lines } = (await objects.ofKey(one)) ?? { notes: [], lines: [flags] };
+    return { notes: [changes, ...notes], lines };
+  }
+  const { notes, lines } = await (deletion === undefined
+    ? objects.ofRevision(one, rangeOfPrefix(bytesOfText(prefix)))
+    : objects.ofNamespace(deletion, one.revision));
+  return { notes: [changes, ...notes], lines: [...lines, flags] };
+}
+
 function remarkFor({ revisions, more, compactRevision }: RevisionsResponse): string {
   const compacted =
     compactRevision === 0
@@ -153,7 +164,8 @@ const revisionJson = (one: RevisionSummary): GoJson => ({
 
 /** @throws CommandError if the server cannot list revisions */
 export async function showRevisions(session: Session, query: Query): Promise<void> {
-  const listing = await ask(session, query).catch((error: unknown) => {
+  const cluster = new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
+  const listing = await ask(cluster, query).catch((error: unknown) => {
     if (!isUnknownMethod(error)) throw error;
     throw new CommandError(
       EXIT.error,
@@ -165,15 +177,20 @@ export async function showRevisions(session: Session, query: Query): Promise<voi
     .map((flag) => ` ${shellLine(flag)}`)
     .join('');
   const nowUnixMs = systemClock.unixMs();
-  const rows = listing.rows.map((row) => {
-    const [changes, flags] = describe(row, query.prefix);
+  const objects = new TerminatingObjects(cluster, query.serializable);
+  const rows: [revision: string, time: string, changes: string, lines: string][] = [];
+  // Only these formats show the rows, whose lines cost further reads.
+  const showsRows = ['simple', 'table'].includes(session.options.text('write-out'));
+  for (const row of showsRows ? listing.rows : []) {
+    const { notes, lines } = await describeWithObjects(row, query.prefix, objects);
+    const commands = lines.map((flags) => `${undo} ${flags}${connection}`);
     const time = writtenText(row.one, row.next, nowUnixMs);
-    return [String(row.one.revision), time, changes, `${undo} ${flags}${connection}`];
-  });
+    rows.push([String(row.one.revision), time, notes.join('; '), commands.join('\n')]);
+  }
   const text = rows
-    .map(([revision, time, changes, line]) => {
+    .map(([revision, time, changes, lines]) => {
       const when = time === '-' ? '' : `, ${time}`;
-      return `revision ${revision}${when}, ${changes}\n    ${line}\n`;
+      return `revision ${revision}${when}, ${changes}\n${lines.replace(/^/gm, '    ')}\n`;
     })
     .join('');
   // Programs get each revision by itself.
