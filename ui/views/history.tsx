@@ -7,12 +7,18 @@ import { countOf, sizeText } from '../figures.js';
 import { type HistoryAnswer, history, type KeyVersion } from '../inspect.js';
 import { bytesOf, type Key, keyText } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
+import { UndoLine } from '../undo-line.js';
 import { documentOf, jsonText } from '../value.js';
 import { Wrapped } from '../wrapped.js';
 
 export function HistoryView({ route: { key, choices } }: { readonly route: Route }) {
   const before = choices.get('before') ?? '0';
-  const asked = useAnswer(`${key} ${before}`, (signal) => history(key, before, signal));
+  // The last answer stays while the next is awaited. Its revisions must not meet another key in an undo line.
+  const asked = useAnswer(`${key} ${before}`, async (signal) => ({
+    name: key,
+    page: before,
+    answer: await history(key, before, signal),
+  }));
   return (
     <>
       <h1>History</h1>
@@ -22,12 +28,12 @@ export function HistoryView({ route: { key, choices } }: { readonly route: Route
         </a>
       </p>
       <Answered asked={asked}>
-        {(answer) => (
+        {({ name, page, answer }) => (
           <Versions
-            key={`${key} ${before}`}
-            name={key}
+            key={`${name} ${page}`}
+            name={name}
             answer={answer}
-            isFirstPage={before === '0'}
+            isFirstPage={page === '0'}
           />
         )}
       </Answered>
@@ -102,6 +108,13 @@ function Versions({
         </p>
       ) : (
         <p class="soft">{missingText(answer)}</p>
+      )}
+      {older !== newer && (
+        <UndoLine
+          name={name}
+          first={Number(versions[Math.max(older, newer) - 1]?.revision)}
+          last={Number(versions[Math.min(older, newer)]?.revision)}
+        />
       )}
       <Comparison name={name} older={first} newer={second} />
     </>
