@@ -21,6 +21,8 @@ const LINE_PX = 15;
 const PADDING_PX = 10;
 /** A name in more lines is hard to read; the table has it, in the same colour. */
 const MAX_NAME_LINES = 3;
+/** A shorter beginning of a name says too little. */
+const MIN_TRUNCATED_COLUMNS = 8;
 
 /** The golden angle keeps the colours of neighbours apart. */
 export const hueOf = (at: number) => ({ '--hue': String(Math.round(175 + at * 137.5) % 360) });
@@ -99,7 +101,7 @@ function Tile({ part, size }: { readonly part: Part; readonly size: Size }) {
   );
 }
 
-/** The lines of a label; none unless the whole name fits without a break within a word. */
+/** The lines of a label; a name that does not fit is truncated, and a small tile has none. */
 function labelOf({ name, amount }: Part, { width, height }: Size): string[] {
   const columns = Math.floor((width - PADDING_PX) / CHARACTER_PX);
   const rows = Math.floor((height - PADDING_PX) / LINE_PX);
@@ -114,7 +116,11 @@ function labelOf({ name, amount }: Part, { width, height }: Size): string[] {
     const last = lines.pop() ?? '';
     lines.push(...(fits(last + word) ? [last + word] : [last, word]));
   }
-  if (lines.length > MAX_NAME_LINES) return [];
-  const choices = [[`${name} ${amount}`], [...lines, amount], lines];
-  return choices.find((choice) => choice.length <= rows && choice.every(fits)) ?? [];
+  const choices =
+    lines.length > MAX_NAME_LINES ? [] : [[`${name} ${amount}`], [...lines, amount], lines];
+  const whole = choices.find((choice) => choice.length <= rows && choice.every(fits));
+  if (whole !== undefined || rows < 1 || columns < MIN_TRUNCATED_COLUMNS) return whole ?? [];
+  const beginning = [...name].slice(0, columns);
+  while (!fits(`${beginning.join('')}…`)) beginning.pop();
+  return [`${beginning.join('')}…`, amount].filter(fits).slice(0, rows);
 }

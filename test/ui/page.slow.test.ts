@@ -76,6 +76,11 @@ test('the web UI shows what a store holds', async (t) => {
     await takePicture('health');
   });
 
+  await t.test('a single member has no corruption checks to count', async () => {
+    await tab.shows('no other member to compare with');
+    assert.doesNotMatch(String(await tab.evaluate('document.body.innerText')), /0 passed/);
+  });
+
   await t.test('the time axis shows the present from the start', async () => {
     await tab.click('Leases');
     await tab.until("!document.querySelector('.plot')");
@@ -204,6 +209,25 @@ test('the web UI shows what a store holds', async (t) => {
 
   const texts = (selector: string): Promise<unknown> =>
     tab.evaluate(`[...document.querySelectorAll('${selector}')].map((one) => one.textContent)`);
+
+  await t.test('a key that equals the prefix is shown by its whole name', async () => {
+    for (const key of ['/same/', '/same/a']) await client.put(key, 'x');
+    await show('keys//same/');
+    await tab.until("document.querySelectorAll('.list a').length === 2");
+    assert.deepEqual(await texts('.list .code'), ['/same/', 'a']);
+  });
+
+  await t.test('a large tile shows the beginning of a name that is too long', async () => {
+    for (const word of ['release-', 'x'])
+      await client.put(`/long/${word.repeat(300)}`, 'v'.repeat(9000));
+    await show('usage//long/');
+    await tab.until("document.querySelector('.map a[title^=release]')");
+    const labels = (await texts('.map a')) as string[];
+    assert.match(labels.join(), /^release-[^,]+…\n\d[^,]+,x[x\n]+…\n\d/);
+    await tab.until(`[...document.querySelectorAll('.map a')].every(
+      (label) => label.scrollWidth <= label.clientWidth && label.scrollHeight <= label.clientHeight)`);
+    await takePicture('long-names');
+  });
 
   await t.test('invisible characters are seen in keys, values and changes', async () => {
     for (const name of ['\0', '\\x00', 'a ', 'a\u202eb', '\ufeffa']) {

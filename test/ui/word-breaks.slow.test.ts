@@ -33,6 +33,8 @@ const BROKEN_WORDS = `(() => {
   }
   // The map breaks its labels itself.
   for (const { textContent, title } of document.querySelectorAll('.map a')) {
+    // A truncated name is one line, which ends with an ellipsis.
+    if (/^.+…/.test(textContent) && title.startsWith(textContent.split('…')[0])) continue;
     const words = title.split(/\\W+/);
     broken.push(...textContent.split(/\\W+/).filter((word) => word && !words.includes(word)));
   }

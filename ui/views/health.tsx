@@ -75,6 +75,8 @@ export function HealthView({ report }: Pick<Shown, 'report'>) {
 function Summary({ health: { status, members, log }, report }: Shown) {
   const leader = members.find(({ ID }) => ID === status.leader);
   const isLeader = status.leader === status.header.member_id;
+  const isAlone = members.length === 1;
+  const checksNote = isLeader ? 'since this member started' : 'run by the leader';
   const inUse = Number(status.dbSizeInUse ?? 0);
   const quota = Number(status.dbSizeQuota ?? 0);
   const samples = (name: string) => log.latest?.samples(name) ?? [];
@@ -119,8 +121,10 @@ function Summary({ health: { status, members, log }, report }: Shown) {
         {scrubbed === 0 ? 'not started' : `${Math.floor(100 * scrubbed)}% verified`}
       </Tile>
       <Tile name="Corruption checks" isBad={has('comparison_failing')}>
-        {isLeader ? `${countText(figure('kvorum_state_checks_total') ?? 0)} passed` : '–'}
-        <small>{isLeader ? 'since this member started' : 'run by the leader'}</small>
+        {isLeader && !isAlone
+          ? `${countText(figure('kvorum_state_checks_total') ?? 0)} passed`
+          : '–'}
+        <small>{isAlone ? 'no other member to compare with' : checksNote}</small>
       </Tile>
       <Tile name="Store repairs" isBad={has('store_repaired')}>
         {countText(figure('kvorum_store_repairs_total') ?? 0)}

@@ -161,7 +161,7 @@ function KeyRow({ found, place, chosen }: ListProps & { readonly found: KeySumma
     <li>
       <a href={linkToKey(key, place)} aria-current={key === chosen ? 'true' : undefined}>
         <span class="code">
-          <Wrapped text={keyText(key.slice(place.prefix.length))} />
+          <Wrapped text={keyText(key.slice(place.prefix.length) || key)} />
         </span>
         <small>{sizeText(Number(found.value_bytes ?? 0))}</small>
       </a>
