@@ -3,6 +3,7 @@
  * removes it later. A marked version that is restored is removed again, so an undo must go back before the mark.
  * The web UI imports this file too, so it uses nothing of Node.js.
  */
+import { inflatedSizeOf } from './compression.js';
 import { lifecycleOf } from './lifecycle.js';
 import { readStoredValue } from './stored-value.js';
 import { isFields } from './yaml.js';
@@ -151,7 +152,7 @@ export const idOf = ({ object }: Version): string | undefined =>
 
 function summarize({ revision, deleted, version, value }: StoredVersion): Version {
   const object = lifecycleOf(value);
-  const common = { revision, deleted, version, sizeBytes: value.length };
+  const common = { revision, deleted, version, sizeBytes: inflatedSizeOf(value) };
   if (typeof object !== 'object') return { ...common, object, markedUnixMs: undefined };
   const { id, kind, hasController, deletionTimestamp } = object;
   // The timestamp is the end of the grace period.

@@ -5,7 +5,7 @@ import { shortDifference, showValue } from '../../src/cli/etcdctl/value-text.js'
 import { inflatedSizeOf, toDocument, uncompressed } from '../../src/kubernetes/index.js';
 import { EditedObject } from '../../src/kubernetes/restore/edited-object.js';
 import { objectOf } from '../../src/kubernetes/restore/objects.js';
-import { asUpdate, withOwners } from '../../src/kubernetes/restore/update.js';
+import { asUpdate, isAsWanted, withOwners } from '../../src/kubernetes/restore/update.js';
 import { storedFormOf } from '../../src/kubernetes/stored-form.js';
 import { deflated, frame, recorded } from './support/frames.js';
 import { field, inEnvelope, varint } from './support/wire.js';
@@ -117,4 +117,15 @@ test('an object that outgrows the limit of a frame is written plain', () => {
   const edited = new EditedObject(deflated(ofSize(LIMIT_BYTES)));
   edited.set(['metadata', 'generation'], 1);
   assert.equal(JSON.parse(edited.toBytes().toString()).metadata.generation, 1);
+});
+
+test('versions that differ only in their compression need no write', () => {
+  for (const value of [plain, deployment(1, 1)]) {
+    const forms = [value, frame(0, value), deflated(value), deflated(value, { level: 0 })];
+    for (const wanted of forms)
+      for (const current of forms) {
+        assert.equal(asUpdate(wanted, current, true), current);
+        assert.ok(isAsWanted(wanted, current, true));
+      }
+  }
 });

@@ -2,6 +2,7 @@
 import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
+import { inflatedSizeOf } from '../../kubernetes/index.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { shortDifference } from '../etcdctl/value-text.js';
@@ -245,7 +246,7 @@ export class PlanRun {
 function valuePreview(): Explain {
   let leftBytes = MAX_PREVIEW_BYTES;
   return ([current, wanted], key) => {
-    const sizesBytes = [current, wanted].flatMap((value) => value?.length ?? []);
+    const sizesBytes = [current, wanted].flatMap((value) => (value ? inflatedSizeOf(value) : []));
     const totalBytes = sizesBytes.reduce((sum, size) => sum + size, 0);
     if (totalBytes > leftBytes)
       return [`(too large to show: ${sizesBytes.map(formatBytes).join(', then ')})`];

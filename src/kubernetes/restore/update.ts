@@ -2,6 +2,7 @@
  * An object that exists goes back as if somebody had applied its old manifest. With its old status, a finished Job
  * would run again. With its old generation, a controller would take the change for done, or its own cache for stale.
  */
+import { uncompressed } from '../compression.js';
 import { EditedObject, type Path, toJson } from './edited-object.js';
 import { objectOf, readable } from './objects.js';
 
@@ -29,6 +30,7 @@ const SELECTOR = ['spec', 'selector'];
 export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean): Buffer {
   const [then, now] = [wanted, current].map((value) => readable(objectOf({ value })));
   if (then === undefined || then.kind !== now?.kind) return wanted;
+  if (Buffer.compare(uncompressed(wanted), uncompressed(current)) === 0) return current;
   const [next, running] = [new EditedObject(wanted), new EditedObject(current)];
   const agreeOn = (path: Path): boolean => toJson(next.get(path)) === toJson(running.get(path));
   // A workload that was made anew keeps its UID, and so its pods. The garbage collector would not notice a change of it.
@@ -84,7 +86,7 @@ function differOnlyIn(one: Buffer, other: Buffer, paths: readonly Path[]): boole
   const restOf = (value: Buffer): Buffer => {
     const object = new EditedObject(value);
     for (const path of [...paths, ...BOOKKEEPING]) object.delete(path);
-    return object.toBytes();
+    return object.toPlainBytes();
   };
   return restOf(one).equals(restOf(other));
 }

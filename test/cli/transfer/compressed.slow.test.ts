@@ -54,4 +54,11 @@ describe('compressed objects of Kubernetes', () => {
     await store.client.delete(key);
     assert.match(await printed(`undo ${key} --rev ${then}`), /\(masked, .*encryption.*1\.38/s);
   });
+
+  it('count with their inflated size in a preview', async () => {
+    const key = '/registry/configmaps/shop/large';
+    const then = await put(key, deflated(object('ConfigMap', {}, 'x'.repeat(1_400_000))));
+    await store.client.delete(key);
+    assert.match(await printed(`undo ${key} --rev ${then}`), /too large to show: 1.4 MB/);
+  });
 });
