@@ -124,7 +124,7 @@ function Differences({ prefix, from, to }: Span) {
                 <li key={key}>
                   <a href={linkTo('history', key)}>
                     <span class="code">
-                      <Wrapped text={keyText(key.slice(prefix.length))} />
+                      <Wrapped text={keyText(key.slice(prefix.length) || key)} />
                     </span>
                     <span class={`word ${what}`}>{what}</span>
                   </a>

@@ -148,7 +148,7 @@ function partsOf(
   const measured = (child: FolderUsage) => ({ weight: of(child), amount: show(of(child)) });
   const children = (answer.folders ?? []).map((child) => ({
     ...measured(child),
-    name: keyText(atob(child.name ?? '').slice(within.length)),
+    name: keyText(atob(child.name ?? '').slice(within.length) || within),
     link: linkInto(child, order),
     parts: inner?.get(child.name ?? ''),
   }));
@@ -172,7 +172,7 @@ function Row({
     <tr>
       <td class="swatch" style={hueOf(at)}>
         <a class="code" href={linkInto(child, 'BYTES')}>
-          <Wrapped text={keyText(atob(name).slice(prefix.length))} />
+          <Wrapped text={keyText(atob(name).slice(prefix.length) || prefix)} />
         </a>
       </td>
       <td class="number">{sizeText(bytesOf(child))}</td>
