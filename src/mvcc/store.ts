@@ -480,7 +480,7 @@ export class MvccStore {
   }
 
   /** A client has read `key` only to learn the revision. Notifies its watcher of the prefix `key/`, if it has one. */
-  reportProgressToReader(key: string, connection: object | undefined): void {
+  reportProgressToReader(key: Buffer, connection: object | undefined): void {
     if (this.unannounced === undefined) this.hub.reportProgressToReader(key, connection);
   }
 

@@ -14,7 +14,7 @@ async function start(t: TestContext) {
     const stream = store.openWatchStream(sink);
     stream.create(watchRequest('a/', { end: 'a0', progressNotify: true, ...more }));
     const read = (key = 'a') => {
-      store.reportProgressToReader(key, sink.connection);
+      store.reportProgressToReader(Buffer.from(key), sink.connection);
       return sink.take();
     };
     return { sink, stream, read };
@@ -58,11 +58,11 @@ test('a read notifies the watcher of its connection, or the only one', async (t)
   const { store, watch } = await start(t);
   const [first, second] = [watch(), watch()];
   put(store, 'b', '');
-  store.reportProgressToReader('a', {});
+  store.reportProgressToReader(Buffer.from('a'), {});
   assert.deepEqual([first.sink.take(), second.sink.take()], [[], []]);
   assert.deepEqual([second.read(), first.sink.take()], [['0 at 2'], []]);
   second.stream.close();
-  store.reportProgressToReader('a', {});
+  store.reportProgressToReader(Buffer.from('a'), {});
   assert.deepEqual(first.sink.take(), ['0 at 2']);
 });
 
@@ -103,4 +103,16 @@ test('no progress piles up for a client that does not read', async (t) => {
   assert.deepEqual(read(), []);
   sink.isFull = false;
   assert.deepEqual(read(), ['0 at 3']);
+});
+
+test('reads find the same watchers as a list of names, also if names are alike', async (t) => {
+  const { store, watch } = await start(t);
+  const names = ['', 'a', 'ab', 'bb', `${'a'.repeat(65)}b`, 'a/b', 'a\0'];
+  const watches = names.map((name) => watch({ start: `${name}/`, end: `${name}0` }));
+  for (const [closed, { stream }] of watches.entries()) {
+    put(store, 'other', '');
+    const found = names.filter((name, at) => watches[at]?.read(name || '/').length === 1);
+    assert.deepEqual(found, names.slice(closed));
+    stream.close();
+  }
 });

@@ -1,6 +1,5 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
-import { latin1Of } from '../../base/latin1.js';
 import type { Histogram } from '../../base/metrics.js';
 import { RecordStream } from '../../mvcc/index.js';
 import {
@@ -102,7 +101,7 @@ class KvHandlers {
       const reader = read instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
       answerRead(reader, this.#headers, read, rangeResponse);
       if (asksForRevision(request, read))
-        server.store.reportProgressToReader(latin1Of(request.key), context.client);
+        server.store.reportProgressToReader(request.key, context.client);
     } catch (error) {
       refuse(responder, error);
     }

@@ -97,7 +97,7 @@ export class WatchHub implements StreamHub {
   }
 
   /** See {@link ReadProgress}. */
-  reportProgressToReader(key: string, connection: object | undefined): void {
+  reportProgressToReader(key: Buffer, connection: object | undefined): void {
     if (!this.isNotifying) this.readProgress.report(key, connection, this.revision);
   }
 

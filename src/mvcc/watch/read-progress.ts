@@ -5,12 +5,15 @@ const MAX_SEARCHED_WATCHERS = 64;
 /** Far more than the resources of a cluster, and about 5 MB. */
 const MAX_PREFIXES = 20_000;
 
-const withoutSlash = (key: string): string => (key.endsWith('/') ? key.slice(0, -1) : key);
+const SLASH = 0x2f;
+const SLOTS = 64 * 256;
+
+const slotOf = (length: number, lastByte: number): number => (length * 256 + lastByte) % SLOTS;
 
 /** `a` for a watcher of the prefix `a/` that wants progress notifications. */
 function nameOf({ progressNotify, range }: Watcher): string | undefined {
   if (!progressNotify || !range.start.endsWith('/')) return undefined;
-  const name = withoutSlash(range.start);
+  const name = range.start.slice(0, -1);
   return range.end === `${name}0` ? name : undefined;
 }
 
@@ -20,13 +23,18 @@ function nameOf({ progressNotify, range }: Watcher): string | undefined {
  */
 export class ReadProgress {
   readonly #watchers = new Map<string, Set<Watcher>>();
+  /** Counts names by their length and last byte. A lookup for each missing key would cost its Range 10% more CPU time. */
+  readonly #nameCounts = new Uint16Array(SLOTS);
 
   add(watcher: Watcher): void {
     const name = nameOf(watcher);
     if (name === undefined) return;
     const watchers = this.#watchers.get(name);
     if (watchers !== undefined) watchers.add(watcher);
-    else if (this.#watchers.size < MAX_PREFIXES) this.#watchers.set(name, new Set([watcher]));
+    else if (this.#watchers.size < MAX_PREFIXES) {
+      this.#watchers.set(name, new Set([watcher]));
+      this.#count(name, 1);
+    }
   }
 
   remove(watcher: Watcher): void {
@@ -34,15 +42,24 @@ export class ReadProgress {
     if (name === undefined) return;
     const watchers = this.#watchers.get(name);
     watchers?.delete(watcher);
-    if (watchers?.size === 0) this.#watchers.delete(name);
+    if (watchers?.size !== 0) return;
+    this.#watchers.delete(name);
+    this.#count(name, -1);
+  }
+
+  #count(name: string, change: number): void {
+    const slot = slotOf(name.length, name.charCodeAt(name.length - 1) || 0);
+    this.#nameCounts[slot] = (this.#nameCounts[slot] ?? 0) + change;
   }
 
   /**
    * Notifies at most one watcher: that of the reader's connection, or the only one, since a proxy may use several
    * connections. Synced watchers must have been sent all events up to `revision`.
    */
-  report(key: string, connection: object | undefined, revision: number): void {
-    const watchers = this.#watchers.size === 0 ? undefined : this.#watchers.get(withoutSlash(key));
+  report(key: Buffer, connection: object | undefined, revision: number): void {
+    const length = key.length - (key[key.length - 1] === SLASH ? 1 : 0);
+    if (this.#nameCounts[slotOf(length, key[length - 1] ?? 0)] === 0) return;
+    const watchers = this.#watchers.get(key.toString('latin1', 0, length));
     if (watchers === undefined) return;
     let searched = 0;
     for (const watcher of watchers) {
