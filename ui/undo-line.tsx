@@ -76,6 +76,8 @@ async function commandFor({ name, first, last }: Span, signal: AbortSignal) {
   const notes = [
     deletion && `${deletion.note.replace(/^./, (letter) => letter.toUpperCase())}.`,
     wanted?.deleted && 'The key did not exist before, so this deletes it.',
+    (current?.object ?? wanted?.object) &&
+      'The line names its key, so undo writes it even if that costs a volume. Read the warnings of its preview.',
     isNamespace && 'For the namespace with its objects, take the line of kvorum history --prefix.',
     'Add your endpoints and credentials. It only shows the change until you add --yes, and keeps later writes.',
     looksLikeFlag && 'Put further flags before the two dashes that precede the key.',

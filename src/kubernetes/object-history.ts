@@ -57,6 +57,8 @@ export const undoFlags = (moment: UndoTarget['moment'], end: number): string =>
     ? `--rev=${moment} --until=${end}`
     : `--at=${moment.toISOString()} --unchanged-since=${end}`;
 
+const CLAIM_FIRST =
+  '; if its claim is deleted too, undo that first, or Kubernetes may delete the storage';
 const OPAQUE =
   "the object is encrypted or of an unknown kind, so a deletionTimestamp cannot be seen: if it had a finalizer or a grace period, take an earlier --rev from the key's history";
 
@@ -120,8 +122,12 @@ export class ObjectHistory {
         return byTime(
           'it was written with its deletionTimestamp, so add --from with a backup that has an earlier version',
         );
+      const advice = previous.object?.kind === 'PersistentVolume' ? CLAIM_FIRST : '';
       if (previous.markedUnixMs === undefined)
-        return { moment, note: `last good revision ${moment}, before its deletionTimestamp` };
+        return {
+          moment,
+          note: `last good revision ${moment}, before its deletionTimestamp${advice}`,
+        };
       first = previous;
     }
     return byTime('too many versions have its deletionTimestamp, so the time is an estimate');

@@ -146,7 +146,7 @@ describe('undo deletes no volume in use', { concurrency: 4 }, () => {
     const shop = await openShop('newer');
     const good = await store.revision();
     const volume = await install(shop);
-    for (const keys of ['statefulsets/newer/', 'persistentvolumes/newer-', 'namespaces/newe'])
+    for (const keys of ['statefulsets/newer/', 'persistentvolumes/newer-', 'namespaces/newer'])
       await spares(shop, volume, `undo --prefix=/registry/${keys} --rev=1 --delete-newer`);
     await spares(shop, volume, `${undoOf(shop, good)} --delete-newer`);
     await spares(shop, volume, `${undoOf(shop, good)} --until=${await store.revision()}`);
@@ -158,7 +158,12 @@ describe('undo deletes no volume in use', { concurrency: 4 }, () => {
     await install(shop);
     const good = await store.revision();
     await shop.call('PATCH', 'statefulsets/db', { spec: { replicas: 2 } });
-    await spares(shop, await provision(shop, 'data-db-1'), undoOf(shop, good));
+    const volume = await provision(shop, 'data-db-1');
+    await shop.until('its pod', async () => (await shop.list('pods')).length === 2);
+    await spares(shop, volume, undoOf(shop, good));
+    await shop.call('DELETE', 'statefulsets/db?propagationPolicy=Orphan');
+    await shop.until('its end', async () => (await shop.list('statefulsets')).length === 0);
+    await spares(shop, volume, undoOf(shop, good));
   });
 
   test('of a claim whose old owner does not come back', async () => {
@@ -198,7 +203,7 @@ describe('undo deletes no volume in use', { concurrency: 4 }, () => {
     await shop.until('its end', async () => (await client.send('GET', path)).status === 404);
     const volume = await install(await openShop('again'));
 
-    await spares(shop, volume, `undo --prefix=/registry/namespaces/agai --rev=${marked}`);
+    await spares(shop, volume, `undo --prefix=/registry/namespaces/again --rev=${marked}`);
     await spares(shop, volume, `${undoOf(shop, good)} --delete-newer`);
     await shop.call('GET', 'configmaps/lost');
     assert.equal((await client.call<Item>('GET', path)).status.phase, 'Active');

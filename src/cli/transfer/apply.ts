@@ -84,7 +84,7 @@ export async function applyPlan(plan: Plan, onProgress: (done: number) => void):
 
 /**
  * The objects of Kubernetes that were written, but are gone, going or recreated. Those with a lease may end, and
- * running controllers may replace their own.
+ * controllers may replace their own in a namespace that existed before.
  */
 export async function missingObjects(plan: Plan, { unwritten }: Applied): Promise<Tally> {
   const missing = new Tally();

@@ -166,7 +166,10 @@ export const undo: Command = {
       source,
       until,
       endAfter,
-      scope: { named: selection.prefix, namedKey: selection.prefix },
+      scope: {
+        named: selection.prefix,
+        namedKey: selection.isOneKey ? selection.prefix : undefined,
+      },
     });
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(

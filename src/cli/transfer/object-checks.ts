@@ -7,6 +7,7 @@ import {
   Dependents,
   type Doubt,
   Encodings,
+  endsObject,
   type Harm,
   type ObjectWrite,
   Protection,
@@ -17,6 +18,7 @@ import {
   Surveys,
   sideEffectsOf,
 } from '../../kubernetes/restore/index.js';
+import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { isRefusal } from './cluster.js';
 import { namespaceRanges } from './selection.js';
@@ -25,6 +27,7 @@ import { EVENT, shortKey, Tally } from './tally.js';
 
 /** Further reasons are reported as one. */
 const MAX_REASONS = 20;
+const ENCRYPTED = 'k8s:enc:';
 
 const BYPASS =
   'note: these writes bypass the API server, so no validation, admission or ResourceQuota applies\n';
@@ -35,9 +38,9 @@ const ABSENT_OWNERS =
 const UNSEEN_DEPENDENTS =
   'warning: this user may not read all objects. A claim that belongs to a deleted or replaced object goes unnoticed, and Kubernetes deletes it\n';
 const HOW_TO_NAME = {
-  undo: 'To change such a key anyway, name it: run "undo KEY" with the same flags, but without --prefix, --kubernetes-namespace and --yes.\n',
+  undo: '--list shows all such keys as "spared". To change one anyway, name it: run "undo KEY" with the same flags, but without --prefix, --kubernetes-namespace and --yes.\n',
   import:
-    'To change such a key anyway, name it: import the file with --prefix=KEY --dest-prefix=KEY.\n',
+    '--list shows all such keys as "spared". To change one anyway, name it: import the file with --prefix=KEY --dest-prefix=KEY.\n',
 };
 
 /** `waiting`: {@link ObjectChecks.findOrphans} decides. */
@@ -45,7 +48,9 @@ type Verdict = 'allowed' | 'spared' | 'waiting';
 
 export interface CheckOptions extends Scope {
   /** The operator has given this key, so it is written even if that ends its object. */
-  readonly namedKey?: Buffer;
+  readonly namedKey?: Buffer | undefined;
+  /** All objects of the cluster are about to be read. */
+  readonly onLongRead?: () => void;
   /** Also write objects that the API server may be unable to decode. */
   readonly allowsOtherEncodings?: boolean;
 }
@@ -55,6 +60,7 @@ export class ObjectChecks {
   readonly #surveys: Surveys;
   readonly #encodings: Encodings;
   readonly protection: Protection;
+  readonly #dependents: Dependents;
   readonly #options: CheckOptions;
   /** By the reason. */
   readonly #spared = new Map<string, Tally>();
@@ -68,9 +74,10 @@ export class ObjectChecks {
     this.#surveys = new Surveys(readerOf(present));
     this.#encodings = new Encodings(this.#surveys, (text) => shortKey(bytesOfText(text)));
     this.controllers = new Controllers(this.#surveys, options);
-    this.protection = new Protection(
-      new Dependents((registry, namespace) => this.#objectsIn(present, registry, namespace)),
+    this.#dependents = new Dependents((registry, namespace) =>
+      this.#objectsIn(present, registry, namespace),
     );
+    this.protection = new Protection(this.#dependents);
     this.#options = options;
   }
 
@@ -83,15 +90,39 @@ export class ObjectChecks {
   }
 
   /** Whether a write may be made without destroying something outside the store. Calls must not overlap. */
-  async judge(change: ObjectWrite, isSameKey: boolean): Promise<Verdict> {
+  async judge(
+    change: ObjectWrite,
+    source: Wanted | undefined,
+    current: KeyValue | undefined,
+  ): Promise<Verdict> {
     const object = change.current ?? change.wanted;
     if (object === undefined) return 'allowed';
-    const write = { ...change, isSameKey, address: await this.#addressOf(change.key, object) };
+    const write = {
+      ...change,
+      address: await this.#addressOf(change.key, object),
+      isSameKey: current !== undefined && current.createRevision === source?.createRevision,
+      wantedRevision: source?.modRevision ?? 0,
+    };
+    if (write.address === undefined && this.#surveys.wasDenied && endsObject(write))
+      this.#notes.add(UNSEEN_DEPENDENTS);
     const harm = await this.protection.harmOf(write);
     if (harm === undefined || !this.#spares(write.key, harm))
       return (await this.protection.expect(write)) ? 'waiting' : 'allowed';
     this.protection.withhold(write);
     return 'spared';
+  }
+
+  /** Call it for a key that is as wanted already. */
+  async keep({ key, value }: Entry): Promise<void> {
+    if (value.toString('latin1', 0, ENCRYPTED.length) !== ENCRYPTED) return;
+    const address = await this.#addressOf(key, 'opaque');
+    if (address !== undefined && address.resource !== 'events/') this.protection.keep(key, address);
+  }
+
+  /** Whether a namespace has an object for which its deletion is left out. */
+  async sparesNamespace(key: Buffer): Promise<boolean> {
+    const address = await this.#addressOf(key, 'opaque');
+    return address !== undefined && this.#dependents.isNeededContainer(address);
   }
 
   /** The keys, in Latin-1, of the waiting writes that must be left out. */
@@ -115,7 +146,8 @@ export class ObjectChecks {
     return registry === undefined ? undefined : addressOf(registry, text);
   }
 
-  async *#objectsIn(state: State, registry: string, namespace: string): AsyncGenerator<Entry> {
+  async *#objectsIn(state: State, registry: string, namespace: string): AsyncGenerator<KeyValue> {
+    if (namespace === '') this.#options.onLongRead?.();
     const prefix = Buffer.from(registry, 'latin1');
     const [all, events] = [
       rangeOfPrefix(prefix),

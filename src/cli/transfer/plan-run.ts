@@ -125,6 +125,7 @@ export class PlanRun {
       since,
       endedLeases: this.#endedLeases,
       allowsOtherEncodings,
+      onLongRead: () => this.#terminal.writeError('Reading all objects to check their owners\n'),
     };
     await work(new Plan(new PresentState(cluster, newest), options, spool)).finally(() =>
       spool.close(),

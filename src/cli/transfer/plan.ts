@@ -98,7 +98,7 @@ export class Plan {
       for (const [at, entry] of batch.entries()) {
         const found = answers[at] as Found;
         const decision = await this.#decide(entry, found, ended.has(entry.lease));
-        await this.#add(decision, found.current, entry.createRevision);
+        await this.#add(decision, found.current, entry);
         isAscending &&= previous.compare(entry.key) < 0;
         previous = entry.key;
         keyBytes += entry.key.length + SET_ENTRY_BYTES;
@@ -177,9 +177,12 @@ export class Plan {
 
   async #decideDeletion(current: KeyValue, past: State): Promise<Action> {
     const namespace = await this.objects.controllers.namespaceKeeping(current);
-    // A newer namespace goes too, with all that is in it.
-    if (namespace && (await past.probe(rangeOfKey(Buffer.from(namespace, 'latin1')))).count > 0)
-      return 'running';
+    if (namespace !== undefined) {
+      const key = Buffer.from(namespace, 'latin1');
+      // Otherwise the namespace goes too, with all that is in it.
+      const isOld = (await past.probe(rangeOfKey(key))).count > 0;
+      if (isOld || (await this.objects.sparesNamespace(key))) return 'running';
+    }
     return (await this.#hasChanged(current, this.options.since)) ? 'changed' : 'delete';
   }
 
@@ -224,15 +227,11 @@ export class Plan {
     return { ...wanted, value, action: current === undefined ? 'create' : 'replace' };
   }
 
-  async #add(
-    decision: Decision,
-    current: KeyValue | undefined,
-    createRevision?: number,
-  ): Promise<void> {
+  async #add(decision: Decision, current: KeyValue | undefined, source?: Wanted): Promise<void> {
+    if (decision.action === 'same') await this.objects.keep(decision);
     if (!isWrite(decision.action)) return this.#addUnwritten(decision);
     const write = objectWriteOf(decision, current);
-    const isSameKey = current !== undefined && current.createRevision === createRevision;
-    const verdict = await this.objects.judge(write, isSameKey);
+    const verdict = await this.objects.judge(write, source, current);
     if (verdict === 'allowed') return this.#addWrite(decision, current, write);
     if (verdict === 'spared') return this.#addUnwritten({ ...decision, action: 'spared' });
     this.keys.waiting.add(decision.key);

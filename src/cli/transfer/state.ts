@@ -9,7 +9,8 @@ export type Entry = Pick<KeyValue, 'key' | 'value' | 'lease'>;
 export interface Wanted extends Entry {
   /** When this cluster wrote it; undefined if it may come from another one. */
   readonly ownRevision?: number;
-  /** Undefined in an export. */
+  /** An export lacks these two. */
+  readonly modRevision?: number;
   readonly createRevision?: number;
   /** Set if it had another key when it was written. */
   readonly formerKey?: Buffer;

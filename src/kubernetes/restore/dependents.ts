@@ -37,8 +37,10 @@ export const idsOf = (owner: Owner, namespace: string): string[] => [
   ...[owner.namespace ?? namespace, ''].map((each) => aliasOf(owner.kind, each, owner.name)),
 ];
 
+type PresentPair = StoredPair & { readonly createRevision: number };
+
 /** The objects that exist now, in one namespace or, for '', everywhere. Events may be missing. */
-export type ReadObjects = (registry: string, namespace: string) => AsyncIterable<StoredPair>;
+export type ReadObjects = (registry: string, namespace: string) => AsyncIterable<PresentPair>;
 
 interface Found {
   readonly namespace: string;
@@ -56,6 +58,10 @@ export class Dependents {
   /** The paths of their namespaces and CustomResourceDefinitions. */
   readonly #containers = new Set<string>();
   readonly #namespacesWithOpaqueClaims = new Set<string>();
+  /** The numbers of pods such as `db-0`, by `namespace/db`. */
+  readonly #ordinals = new Map<string, Set<number>>();
+  /** The revisions at which claims were created, by namespace and name. */
+  readonly #claims = new Map<string, Map<string, number>>();
 
   constructor(readObjects: ReadObjects) {
     this.#readObjects = readObjects;
@@ -74,7 +80,7 @@ export class Dependents {
   /** Whether it is the namespace or CustomResourceDefinition of such an object. */
   async isNeededContainer({ registry, resource, name }: Address): Promise<boolean> {
     if (resource !== 'namespaces/' && resource !== DEFINITIONS) return false;
-    await this.#read(registry, '');
+    await this.#read(registry, resource === DEFINITIONS ? '' : name);
     return this.#containers.has(resource + name);
   }
 
@@ -86,6 +92,31 @@ export class Dependents {
       if (found !== undefined) return !found.isBeingDeleted;
     }
     return false;
+  }
+
+  /** The numbers of the pods that have the name of a StatefulSet. */
+  async ordinalsOf({ registry, namespace, name }: Address): Promise<number[]> {
+    await this.#read(registry, namespace);
+    return [...(this.#ordinals.get(`${namespace}/${name}`) ?? [])];
+  }
+
+  /** Whether such a pod has a claim that was created after a revision. */
+  async hasClaimSince(address: Address, revision: number): Promise<boolean> {
+    const endings = (await this.ordinalsOf(address)).map((at) => `-${address.name}-${at}`);
+    return [...(this.#claims.get(address.namespace) ?? [])].some(
+      ([name, created]) => created > revision && endings.some((ending) => name.endsWith(ending)),
+    );
+  }
+
+  #addName({ resource, namespace, name }: Address, createRevision: number): void {
+    const [, set, ordinal] = /^(.*)-(\d+)$/.exec(`${namespace}/${name}`) ?? [];
+    if (set === undefined) return;
+    if (resource === 'pods/')
+      this.#ordinals.set(set, (this.#ordinals.get(set) ?? new Set<number>()).add(Number(ordinal)));
+    if (resource === 'persistentvolumeclaims/') {
+      const claims = this.#claims.get(namespace) ?? new Map<string, number>();
+      this.#claims.set(namespace, claims.set(name, createRevision));
+    }
   }
 
   async #read(registry: string, namespace: string): Promise<void> {
@@ -101,7 +132,7 @@ export class Dependents {
     }
   }
 
-  #add(registry: string, pair: StoredPair): void {
+  #add(registry: string, pair: PresentPair): void {
     const [address, object] = [addressOf(registry, pair.key.toString('latin1')), objectOf(pair)];
     if (address === undefined || object === undefined) return;
     if (this.#objects.size >= MAX_OBJECTS)
@@ -114,6 +145,7 @@ export class Dependents {
       { namespace, owners, isBeingDeleted },
     ] as const);
     this.#objects.set(id, found);
+    this.#addName(address, pair.createRevision);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;
     const [group, plural] = resource.split('/');
     this.#needed.add(id);

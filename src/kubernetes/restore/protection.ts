@@ -22,7 +22,10 @@ const HARMS = {
   owner:
     'the object would end, and a claim, a volume or an object with a finalizer may belong to it',
   scale: 'the StatefulSet would shrink, and delete the claims of its last pods',
-  orphan: 'its old owner or claim does not come back, so Kubernetes would delete it',
+  orphan:
+    'its old owner or claim does not come back, so Kubernetes would delete it, with its storage if it has any',
+  hidden:
+    'it is encrypted or unreadable, and its old version might make Kubernetes delete a volume',
 } as const;
 export type Harm = (typeof HARMS)[keyof typeof HARMS];
 
@@ -31,6 +34,8 @@ export interface CheckedWrite extends ObjectWrite {
   readonly address: Address | undefined;
   /** The key has not been deleted since it had the wanted value. For an encrypted object, this stands for the UID. */
   readonly isSameKey: boolean;
+  /** When the wanted value was written; 0 if that is unknown. */
+  readonly wantedRevision: number;
 }
 
 /** A write that gives an object owners which it does not have now. */
@@ -41,7 +46,7 @@ interface Adoption {
   /** No object has this id until the write. */
   readonly isNewId: boolean;
   /** Its deletion would destroy something outside the store. */
-  readonly isNeeded: boolean;
+  isNeeded: boolean;
 }
 
 const isReplaced = ({ current, wanted, isSameKey }: CheckedWrite): boolean =>
@@ -51,19 +56,15 @@ const isDeleted = ({ current, wanted }: ObjectWrite): boolean =>
   wanted === undefined ||
   (readable(wanted)?.isBeingDeleted === true && readable(current)?.isBeingDeleted !== true);
 
+export const endsObject = (write: CheckedWrite): boolean =>
+  write.current !== undefined && (isDeleted(write) || isReplaced(write));
+
 const isVolume = ({ key, current, wanted }: ObjectWrite): boolean =>
   isStorage(key, current ?? wanted) && VOLUME_KEY.test(key.toString('latin1'));
 
-function mayLoseClaim(write: ObjectWrite): boolean {
-  if (!isVolume(write)) return false;
-  const [now, then] = [write.current, write.wanted].map(readable);
-  return !now || !then || (now.claimId !== undefined && now.claimId !== then.claimId);
-}
-
-function dropsClaims({ current, wanted }: ObjectWrite): boolean {
-  const [now, then] = [current, wanted].map((object) => readable(object)?.ordinals);
-  if (now === undefined || then?.deletesOtherClaims !== true) return false;
-  return now.start < now.end && (now.start < then.start || now.end > then.end);
+function losesClaim({ current, wanted }: ObjectWrite): boolean {
+  const [now, then] = [current, wanted].map((object) => readable(object)?.claimId);
+  return now !== undefined && now !== then;
 }
 
 /**
@@ -83,18 +84,44 @@ export class Protection {
   }
 
   async harmOf(write: CheckedWrite): Promise<Harm | undefined> {
-    const { key, current, address } = write;
+    const { key, current, wanted, address } = write;
+    const isHidden = wanted !== undefined && [current, wanted].includes('opaque');
+    if (await this.#mayDropClaims(write)) return wanted === 'opaque' ? HARMS.hidden : HARMS.scale;
     if (current === undefined) return undefined;
-    if (mayLoseClaim(write)) return HARMS.storage;
-    if (dropsClaims(write)) return HARMS.scale;
-    if (!isDeleted(write) && !isReplaced(write)) return undefined;
+    if (isHidden && isStorage(key, current)) return HARMS.hidden;
+    if (losesClaim(write)) return HARMS.storage;
+    if (!endsObject(write)) return undefined;
     if (isStorage(key, current)) return HARMS.storage;
     if (hasFinalizer(current)) return HARMS.finalizer;
     if (address === undefined) return undefined;
     const isNeeded =
       (await this.#dependents.isNeededOwner(address, current)) ||
       (isDeleted(write) && (await this.#dependents.isNeededContainer(address)));
-    return isNeeded ? HARMS.owner : undefined;
+    if (!isNeeded) return undefined;
+    return isHidden ? HARMS.hidden : HARMS.owner;
+  }
+
+  /** Pods count beside the present spec, since they may have outlived their StatefulSet. */
+  async #mayDropClaims({
+    address,
+    current,
+    wanted,
+    wantedRevision,
+  }: CheckedWrite): Promise<boolean> {
+    if (address?.resource !== 'statefulsets/') return false;
+    if (wanted === 'opaque') return this.#dependents.hasClaimSince(address, wantedRevision);
+    if (wanted?.ordinals?.deletesOtherClaims !== true) return false;
+    const { start, end } = wanted.ordinals;
+    const now = readable(current)?.ordinals;
+    const specified = now && now.start < now.end ? [now.start, now.end - 1] : [];
+    return [...specified, ...(await this.#dependents.ordinalsOf(address))].some(
+      (at) => at < start || at >= end,
+    );
+  }
+
+  /** An encrypted object that is as wanted already. Its UID cannot be looked up, so it counts as written. */
+  keep(key: Buffer, address: Address): void {
+    this.#remember(this.#written, address, { key, wanted: 'opaque' });
   }
 
   withhold(write: CheckedWrite): void {
@@ -119,6 +146,7 @@ export class Protection {
   /** The waiting writes that must not be made, by key. `successors` has the old UIDs that the plan replaces in references. */
   async findOrphans(successors: ReadonlyMap<string, string>): Promise<Map<string, Harm>> {
     const orphans = new Map<string, Harm>();
+    this.#markNeededOwners();
     // An orphan may own others in turn.
     for (let known = -1; known < orphans.size; ) {
       known = orphans.size;
@@ -130,6 +158,20 @@ export class Protection {
       }
     }
     return orphans;
+  }
+
+  /** An owner that lacks its own owner would take along what is given back to it. */
+  #markNeededOwners(): void {
+    const keys = [...this.#adoptions.keys()];
+    // The loop also visits what it adds.
+    for (const key of keys) {
+      for (const ownerKey of this.neededOwnersOf(key)) {
+        const owner = this.#adoptions.get(ownerKey);
+        if (owner?.isNeeded !== false) continue;
+        owner.isNeeded = true;
+        keys.push(ownerKey);
+      }
+    }
   }
 
   /** The keys that must have been written before this one. A write can still fail, since others write too. */
@@ -154,7 +196,11 @@ export class Protection {
     return false;
   }
 
-  #remember(ids: Map<string, string>, address: Address, { key, wanted }: ObjectWrite): string {
+  #remember(
+    ids: Map<string, string>,
+    address: Address,
+    { key, wanted }: Pick<ObjectWrite, 'key' | 'wanted'>,
+  ): string {
     if (ids.size >= MAX_OBJECTS)
       throw new Error('there are too many objects to check their owners: take fewer at a time');
     // A copy, since a part of a JSON text keeps all of it in memory.

@@ -37,6 +37,8 @@ export const formOf = ({ value }: StoredPair): StoredForm | undefined =>
   mayBeObject(value) ? storedFormOf(value) : undefined;
 
 export class Surveys {
+  /** A read has failed for a lack of rights. */
+  wasDenied = false;
   readonly #present: StoreReader;
   readonly #exists = new Map<string, boolean>();
   readonly #surveys = new Map<string, Survey>();
@@ -116,6 +118,7 @@ export class Surveys {
       return await read();
     } catch (error) {
       if (!this.#present.isDenial(error)) throw error;
+      this.wasDenied = true;
       return undefined;
     }
   }

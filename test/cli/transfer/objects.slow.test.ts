@@ -27,6 +27,14 @@ function volume(id: string, persistentVolumeReclaimPolicy = 'Delete', namespace 
   return object('PersistentVolume-1', {}, { spec: { claimRef, persistentVolumeReclaimPolicy } });
 }
 const encrypted = (text: string) => `k8s:enc:aescbc:v1:key1:${text.padEnd(32, '\0')}`;
+const SHRINKING = {
+  apiVersion: 'apps/v1',
+  spec: {
+    replicas: 1,
+    volumeClaimTemplates: [{}],
+    persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' },
+  },
+};
 const FINALIZER = { finalizers: ['example.com/cleanup'] };
 const MARK = { deletionTimestamp: '2027-01-01T00:00:00Z' };
 const [CLAIM, VOLUME, SET] = [
@@ -98,6 +106,30 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [VOLUME]: [volume('2'), volume('2', 'Retain'), 'replace'],
     [SET]: [object('StatefulSet-1'), '', 'create'],
   },
+  'a claim whose old owner would lack its own': {
+    [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1'), 'spared'],
+    [SET]: [object('StatefulSet-1', ownedBy('ClusterRole-1')), '', 'spared'],
+  },
+  'the claims of pods that a deleted or encrypted StatefulSet would find too many': {
+    'pods/n/a-1': [object('Pod-1'), object('Pod-1'), 'same'],
+    'pods/n/b-0': [object('Pod-2'), object('Pod-2'), 'same'],
+    'pods/n/c-1': [object('Pod-3'), object('Pod-3'), 'same'],
+    'persistentvolumeclaims/n/data-c-1': ['', claim('1'), 'spared'],
+    'statefulsets/n/a': [object('StatefulSet-1', {}, SHRINKING), '', 'spared'],
+    'statefulsets/n/b': [object('StatefulSet-2', {}, SHRINKING), '', 'create'],
+    'statefulsets/n/c': [encrypted('1'), encrypted('2'), 'spared'],
+    'statefulsets/n/d': [encrypted('1'), encrypted('2'), 'replace'],
+    'statefulsets/n/e': [object('StatefulSet-3'), object('StatefulSet-3'), 'same'],
+  },
+  'a newer namespace with a claim, whose pods go on running': {
+    'namespaces/m': ['', object('Namespace-2'), 'spared'],
+    'persistentvolumeclaims/m/a': ['', claim('1'), 'spared'],
+    'pods/m/a': ['', object('Pod-1', { ownerReferences: [{ controller: true }] }), 'running'],
+  },
+  'no volume whose encrypted claim an interrupted run has written': {
+    [CLAIM]: [encrypted('1'), encrypted('1'), 'same'],
+    [VOLUME]: [volume('1'), '', 'create'],
+  },
   'encrypted storage, and what may own it': {
     [CLAIM]: [encrypted('1'), encrypted('2'), 'spared'],
     [VOLUME]: ['', encrypted('1'), 'spared'],
@@ -129,6 +161,43 @@ describe('a plan', { concurrency: 4 }, () => {
       assert.deepEqual(actions, { 'namespaces/n': 'same', ...column(2) });
     });
   }
+
+  it('overwrites an encrypted claim only if its key is named, which a prefix does not do', async () => {
+    const key = (await change({}, {})).prefix + CLAIM;
+    const revision = await store.put({ [key]: encrypted('1') });
+    await store.put({ [key]: encrypted('2') });
+    assert.match(
+      await store.kvorum(`undo --prefix=${key} --rev=${revision}`),
+      /left alone, because it is encrypted.*Nothing else/s,
+    );
+    assert.match(
+      await store.kvorum(`undo ${key} --rev=${revision}`),
+      /1 key to replace.*1 key named/s,
+    );
+  });
+
+  it('warns a user who may not read what an object owns', async (t) => {
+    const own = await startStore(t, { flags: ['--bcrypt-cost=4'] });
+    await own.put({
+      '/r/namespaces/n': object('Namespace-1'),
+      [`/r/${SET}`]: object('StatefulSet-1'),
+    });
+    for (const line of [
+      'user add root:r',
+      'user add u:u',
+      'role add u',
+      'user grant-role u u',
+      'auth enable',
+    ])
+      await own.kvorum(line);
+    for (const resource of ['statefulsets', 'namespaces']) {
+      await own.kvorum(`--user=root:r role grant-permission u readwrite /r/${resource}/ --prefix`);
+      const output = await own.kvorum(
+        '--user=u:u undo --prefix=/r/statefulsets/ --rev=1 --delete-newer',
+      );
+      assert.match(output, /warning: this user may not read all objects/);
+    }
+  });
 
   it('imports a claim that is named as advised, and not its neighbour', async () => {
     const { prefix, file } = await change(
