@@ -58,6 +58,20 @@ test('no member serves before root has its password, at whichever write the powe
   }
 });
 
+test('root gets its password although the members lack file descriptors for a while', async () => {
+  const cluster = closed();
+  const { machines } = cluster;
+  cluster.startAll();
+  await cluster.until(() => machines.some(({ server }) => server?.isLeader));
+  for (const { disk } of machines) disk.isOutOfHandles = true;
+  await cluster.run(3000);
+  assert.ok(!isServing(cluster));
+  assert.match(cluster.log.join(), /no password yet.*EMFILE/);
+  for (const { disk } of machines) disk.isOutOfHandles = false;
+  await cluster.untilWhole();
+  assert.ok(hasPassword(cluster, 'first'));
+});
+
 test('initial members with different passwords all take one of them, and say so', async () => {
   const cluster = closed();
   for (const { mounts, name } of cluster.machines) mounts.set(PASSWORD_FILE, name);

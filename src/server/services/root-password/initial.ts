@@ -20,6 +20,7 @@ import type { LinearizableReads } from '../../replication/linearizable-reads.js'
 import type { RaftDriver } from '../../replication/raft-driver.js';
 
 const LOOK_MS = 20;
+const READ_AGAIN_MS = 1000;
 
 export interface RootPasswordDependencies {
   readonly auth: AuthState;
@@ -35,6 +36,9 @@ export interface RootPasswordDependencies {
 /** Far more than a password takes in any encoding. */
 export const MAX_PASSWORD_FILE_BYTES = 4096;
 
+/** A lack of file descriptors says nothing about the file. */
+class NoDescriptorError extends BootstrapError {}
+
 /** @throws BootstrapError */
 export async function readInitialPassword(path: string, disk: Disk): Promise<string> {
   try {
@@ -42,7 +46,9 @@ export async function readInitialPassword(path: string, disk: Disk): Promise<str
   } catch (error) {
     // Somebody may have given the password itself instead of a path.
     const problem = wordSystemErrors(asError(error).message.replace(` '${path}'`, ''));
-    throw new BootstrapError(`--initial-root-password-file: ${problem}`);
+    const { code } = error as NodeJS.ErrnoException;
+    const type = code === 'EMFILE' || code === 'ENFILE' ? NoDescriptorError : BootstrapError;
+    throw new type(`--initial-root-password-file: ${problem}`);
   }
 }
 
@@ -75,7 +81,16 @@ export async function settleRootPassword(
     logger.warn('root has no password yet', { reason, advice: `${command} --password-file=FILE` });
   if (!path) return warn('this member has no --initial-root-password-file');
   try {
-    const password = await readInitialPassword(path, disk);
+    let password: string | undefined;
+    while (password === undefined) {
+      if (!isRootLocked(auth)) return;
+      password = await readInitialPassword(path, disk).catch(async (error: unknown) => {
+        if (!(error instanceof NoDescriptorError)) throw error;
+        warn(error.message);
+        await scope.sleep(READ_AGAIN_MS);
+        return undefined;
+      });
+    }
     const hash = hashPassword(password, options.bcryptCost, dependencies.random);
     while (!(await awaitPassword(hash, requestTimeoutMs(options), dependencies)))
       warn('no leader has set it from its --initial-root-password-file');
