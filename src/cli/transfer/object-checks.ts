@@ -37,6 +37,8 @@ const ABSENT_OWNERS =
 
 const UNSEEN_DEPENDENTS =
   'warning: this user may not read all objects. A claim that belongs to a deleted or replaced object goes unnoticed, and Kubernetes deletes it\n';
+const HIDDEN_HARM =
+  'that cannot be read here, and can cost a volume. Go on only if the old version was not terminating, its owners and claims exist or come back, and no StatefulSet with whenScaled: Delete shrinks';
 const HOW_TO_NAME = {
   undo: '--list shows all such keys as "spared". To change one anyway, name it: run "undo KEY" with the same flags, but without --prefix, --kubernetes-namespace and --yes.\n',
   import:
@@ -106,6 +108,8 @@ export class ObjectChecks {
     if (write.address === undefined && this.#surveys.wasDenied && endsObject(write))
       this.#notes.add(UNSEEN_DEPENDENTS);
     const harm = await this.protection.harmOf(write);
+    if (harm === undefined && (await this.protection.mayHideHarm(write)))
+      count(this.#sideEffects, HIDDEN_HARM, write.key);
     if (harm === undefined || !this.#spares(write.key, harm))
       return (await this.protection.expect(write)) ? 'waiting' : 'allowed';
     this.protection.withhold(write);

@@ -23,9 +23,9 @@ const HARMS = {
     'the object would end, and a claim, a volume or an object with a finalizer may belong to it',
   scale: 'the StatefulSet would shrink, and delete the claims of its last pods',
   orphan:
-    'its old owner or claim does not come back, so Kubernetes would delete it, with its storage if it has any',
+    "the object's old owner or claim may not come back, and Kubernetes would then delete it with its storage",
   hidden:
-    'it is encrypted or unreadable, and its old version might make Kubernetes delete a volume',
+    'the object is encrypted or unreadable, and its old version might make Kubernetes delete a volume',
 } as const;
 export type Harm = (typeof HARMS)[keyof typeof HARMS];
 
@@ -42,6 +42,7 @@ export interface CheckedWrite extends ObjectWrite {
 interface Adoption {
   readonly address: Address;
   readonly id: string;
+  /** Empty for an encrypted claim, whose owner may be any object of its namespace. */
   readonly owners: readonly Owner[];
   /** No object has this id until the write. */
   readonly isNewId: boolean;
@@ -76,6 +77,7 @@ export class Protection {
   /** The ids that the plan writes, and those that stay away because their write is left out, each with its key. */
   readonly #written = new Map<string, string>();
   readonly #withheld = new Map<string, string>();
+  readonly #namespacesLackingOwners = new Set<string>();
   /** By key. */
   readonly #adoptions = new Map<string, Adoption>();
 
@@ -88,10 +90,10 @@ export class Protection {
     const isHidden = wanted !== undefined && [current, wanted].includes('opaque');
     if (await this.#mayDropClaims(write)) return wanted === 'opaque' ? HARMS.hidden : HARMS.scale;
     if (current === undefined) return undefined;
-    if (isHidden && isStorage(key, current)) return HARMS.hidden;
+    if (isHidden && isVolume(write)) return HARMS.hidden;
     if (losesClaim(write)) return HARMS.storage;
     if (!endsObject(write)) return undefined;
-    if (isStorage(key, current)) return HARMS.storage;
+    if (isStorage(key, current)) return isHidden ? HARMS.hidden : HARMS.storage;
     if (hasFinalizer(current)) return HARMS.finalizer;
     if (address === undefined) return undefined;
     const isNeeded =
@@ -99,6 +101,18 @@ export class Protection {
       (isDeleted(write) && (await this.#dependents.isNeededContainer(address)));
     if (!isNeeded) return undefined;
     return isHidden ? HARMS.hidden : HARMS.owner;
+  }
+
+  /** Whether encryption keeps {@link harmOf} from seeing that a write costs a volume. Most such writes do not. */
+  async mayHideHarm(write: CheckedWrite): Promise<boolean> {
+    const { key, address, current, wanted } = write;
+    if (wanted !== 'opaque') return false;
+    if (isStorage(key, wanted)) return current !== undefined || isVolume(write);
+    if (address === undefined || address.namespace === '') return false;
+    return (
+      (await this.#dependents.isNeededOwner(address, current ?? wanted)) ||
+      this.#mayDropClaims({ ...write, wantedRevision: 0 })
+    );
   }
 
   /** Pods count beside the present spec, since they may have outlived their StatefulSet. */
@@ -125,8 +139,10 @@ export class Protection {
   }
 
   withhold(write: CheckedWrite): void {
-    const { address, wanted } = write;
-    if (address && wanted && isReplaced(write)) this.#remember(this.#withheld, address, write);
+    const { key, address, wanted } = write;
+    if (address === undefined || wanted === undefined || !isReplaced(write)) return;
+    this.#remember(this.#withheld, address, write);
+    if (!isStorage(key, wanted)) this.#namespacesLackingOwners.add(address.namespace);
   }
 
   /** Returns true if the write has to wait for {@link findOrphans}. */
@@ -136,7 +152,8 @@ export class Protection {
     const id = this.#remember(this.#written, address, write);
     const ownersNow = new Set(readable(current)?.owners.map((owner) => owner.id));
     const owners = readable(wanted)?.owners.filter((owner) => !ownersNow.has(owner.id)) ?? [];
-    if (owners.length === 0) return false;
+    const mayHideOwners = wanted === 'opaque' && isStorage(key, current);
+    if (owners.length === 0 && !mayHideOwners) return false;
     const isNeeded = isVolume(write) || !!(await this.harmOf({ ...write, wanted: undefined }));
     const adoption = { address, id, owners, isNewId: isReplaced(write), isNeeded };
     this.#adoptions.set(key.toString('latin1'), structuredClone(adoption));
@@ -186,6 +203,7 @@ export class Protection {
     { address, owners, isNeeded }: Adoption,
     successors: ReadonlyMap<string, string>,
   ): Promise<boolean> {
+    if (owners.length === 0) return this.#namespacesLackingOwners.has(address.namespace);
     for (const old of owners) {
       const owner = { ...old, id: successors.get(old.id) ?? old.id };
       const ids = idsOf(owner, address.namespace);

@@ -1,3 +1,4 @@
+import { isStorage } from './dependents.js';
 import { isNamespace, type ObjectWrite, readable } from './objects.js';
 
 interface SideEffect {
@@ -9,7 +10,6 @@ interface SideEffect {
 const lacksSome = (items: readonly string[] = [], others: readonly string[] = []): boolean =>
   items.some((item) => !others.includes(item));
 
-const VOLUMES = ['PersistentVolume', 'PersistentVolumeClaim'];
 const WITHOUT_STATUS = /\/(?:secrets|configmaps)\/[^/]+\/[^/]+$/;
 const DEFINITION = 'apiextensions.k8s.io/CustomResourceDefinition';
 
@@ -44,8 +44,7 @@ const SIDE_EFFECTS: readonly SideEffect[] = [
   },
   {
     text: 'of a volume or claim. Storage that was deleted with it does not come back',
-    appliesTo: ({ current, wanted }) =>
-      current === undefined && VOLUMES.includes(readable(wanted)?.kind ?? ''),
+    appliesTo: ({ key, current, wanted }) => current === undefined && isStorage(key, wanted),
   },
   {
     text: 'with another object of the same name now. Restart kube-controller-manager after the write, so that it deletes what that one owns',

@@ -162,18 +162,38 @@ describe('a plan', { concurrency: 4 }, () => {
     });
   }
 
-  it('overwrites an encrypted claim only if its key is named, which a prefix does not do', async () => {
-    const key = (await change({}, {})).prefix + CLAIM;
+  it('overwrites an encrypted volume only if its key is named, which a prefix does not do', async () => {
+    const key = (await change({}, {})).prefix + VOLUME;
     const revision = await store.put({ [key]: encrypted('1') });
     await store.put({ [key]: encrypted('2') });
     assert.match(
       await store.kvorum(`undo --prefix=${key} --rev=${revision}`),
-      /left alone, because it is encrypted.*Nothing else/s,
+      /left alone, because the object is encrypted.*Nothing else/s,
     );
     assert.match(
       await store.kvorum(`undo ${key} --rev=${revision}`),
       /1 key to replace.*1 key named/s,
     );
+  });
+
+  it('takes an encrypted claim back with a warning, unless a possible owner stays away', async () => {
+    const { prefix } = await change({}, {});
+    const put = (text: string) =>
+      store.put({ [prefix + CLAIM]: encrypted(text), [prefix + SET]: encrypted(text) });
+    const undo = `undo --prefix=${prefix} --rev=${await put('1')}`;
+    await put('2');
+    assert.match(
+      await store.kvorum(undo),
+      /2 keys to replace.*warning: 2 keys [^\n]*can cost a volume/s,
+    );
+    await store.client.delete(prefix + SET);
+    await put('3');
+    assert.match(await store.kvorum(undo), /Nothing else to change/);
+  });
+
+  it('warns before it recreates an encrypted volume', async () => {
+    const { undo } = await change({ [VOLUME]: encrypted('1') }, {});
+    assert.match(await store.kvorum(undo), /can cost a volume/);
   });
 
   it('warns a user who may not read what an object owns', async (t) => {
