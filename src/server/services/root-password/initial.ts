@@ -77,8 +77,8 @@ export async function settleRootPassword(
   }
   if (!isRootLocked(auth)) return;
   const command = shellLine('etcdutl', 'reset-root-password', `--data-dir=${dataDir}`);
-  const warn = (reason: string): void =>
-    logger.warn('root has no password yet', { reason, advice: `${command} --password-file=FILE` });
+  const warn = (reason: string, advice = `${command} --password-file=FILE`): void =>
+    logger.warn('root has no password yet', { reason, advice });
   if (!path) return warn('this member has no --initial-root-password-file');
   try {
     let password: string | undefined;
@@ -86,7 +86,7 @@ export async function settleRootPassword(
       if (!isRootLocked(auth)) return;
       password = await readInitialPassword(path, disk).catch(async (error: unknown) => {
         if (!(error instanceof NoDescriptorError)) throw error;
-        warn(error.message);
+        warn(error.message, 'raise the limit of open files; the member tries again by itself');
         await scope.sleep(READ_AGAIN_MS);
         return undefined;
       });
