@@ -66,6 +66,8 @@ export class ObjectChecks {
   readonly #options: CheckOptions;
   /** By the reason. */
   readonly #spared = new Map<string, Tally>();
+  /** Keys that get a warning if they are written in the end. */
+  readonly #mayHideHarm = new Set<string>();
   readonly #notes = new Set<string>();
   readonly #sideEffects = new Map<string, Tally>();
   readonly #doubts = new Map<string, Tally>();
@@ -109,7 +111,7 @@ export class ObjectChecks {
       this.#notes.add(UNSEEN_DEPENDENTS);
     const harm = await this.protection.harmOf(write);
     if (harm === undefined && (await this.protection.mayHideHarm(write)))
-      count(this.#sideEffects, HIDDEN_HARM, write.key);
+      this.#mayHideHarm.add(write.key.toString('latin1'));
     if (harm === undefined || !this.#spares(write.key, harm))
       return (await this.protection.expect(write)) ? 'waiting' : 'allowed';
     this.protection.withhold(write);
@@ -184,6 +186,8 @@ export class ObjectChecks {
   addWrite(write: ObjectWrite): void {
     if (write.current === undefined && write.wanted === undefined) return;
     this.#notes.add(BYPASS);
+    if (this.#mayHideHarm.delete(write.key.toString('latin1')))
+      count(this.#sideEffects, HIDDEN_HARM, write.key);
     if (bringsBackUid(write)) this.#notes.add(ABSENT_OWNERS);
     for (const text of sideEffectsOf(write)) count(this.#sideEffects, text, write.key);
   }

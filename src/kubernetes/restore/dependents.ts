@@ -18,6 +18,10 @@ export const isStorage = (key: Buffer, object: StoredObject): boolean =>
     ? STORAGE_KEY.test(key.toString('latin1'))
     : /^PersistentVolume(?:Claim)?$/.test(object?.kind ?? '');
 
+/** StatefulSets and custom resources: the guess where encryption hides the owners of claims. */
+export const mayOwnClaims = ({ resource }: Address): boolean =>
+  resource === 'statefulsets/' || (resource.includes('.') && resource !== DEFINITIONS);
+
 export const hasFinalizer = (object: StoredObject): boolean =>
   readable(object)?.finalizers.some((name) => !INNER_FINALIZERS.includes(name)) === true;
 
@@ -72,8 +76,7 @@ export class Dependents {
     const { registry, resource, namespace } = address;
     if (resource === 'events/') return false;
     await this.#read(registry, namespace);
-    const mayOwnClaims = resource === 'statefulsets/' || resource.includes('.');
-    if (mayOwnClaims && this.#namespacesWithOpaqueClaims.has(namespace)) return true;
+    if (mayOwnClaims(address) && this.#namespacesWithOpaqueClaims.has(namespace)) return true;
     return this.#needed.has(idOf(address, object));
   }
 

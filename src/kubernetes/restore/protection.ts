@@ -11,6 +11,7 @@ import {
   idsOf,
   isStorage,
   MAX_OBJECTS,
+  mayOwnClaims,
 } from './dependents.js';
 import { type ObjectWrite, readable } from './objects.js';
 
@@ -42,7 +43,7 @@ export interface CheckedWrite extends ObjectWrite {
 interface Adoption {
   readonly address: Address;
   readonly id: string;
-  /** Empty for an encrypted claim, whose owner may be any object of its namespace. */
+  /** Empty if the object is encrypted. */
   readonly owners: readonly Owner[];
   /** No object has this id until the write. */
   readonly isNewId: boolean;
@@ -63,6 +64,10 @@ export const endsObject = (write: CheckedWrite): boolean =>
 const isVolume = ({ key, current, wanted }: ObjectWrite): boolean =>
   isStorage(key, current ?? wanted) && VOLUME_KEY.test(key.toString('latin1'));
 
+/** A custom resource may own anything, but the StatefulSet `db` only claims such as `data-db-0`. */
+const mayOwn = (owner: Address, { name }: Address): boolean =>
+  owner.resource !== 'statefulsets/' || name.replace(/\d+$/, '').endsWith(`-${owner.name}-`);
+
 function losesClaim({ current, wanted }: ObjectWrite): boolean {
   const [now, then] = [current, wanted].map((object) => readable(object)?.claimId);
   return now !== undefined && now !== then;
@@ -77,7 +82,8 @@ export class Protection {
   /** The ids that the plan writes, and those that stay away because their write is left out, each with its key. */
   readonly #written = new Map<string, string>();
   readonly #withheld = new Map<string, string>();
-  readonly #namespacesLackingOwners = new Set<string>();
+  /** By namespace: the withheld objects that may be the owners of encrypted ones. */
+  readonly #absentOwners = new Map<string, Address[]>();
   /** By key. */
   readonly #adoptions = new Map<string, Adoption>();
 
@@ -139,10 +145,17 @@ export class Protection {
   }
 
   withhold(write: CheckedWrite): void {
-    const { key, address, wanted } = write;
+    const { address, wanted } = write;
     if (address === undefined || wanted === undefined || !isReplaced(write)) return;
     this.#remember(this.#withheld, address, write);
-    if (!isStorage(key, wanted)) this.#namespacesLackingOwners.add(address.namespace);
+    this.#addAbsentOwner(address);
+  }
+
+  #addAbsentOwner(address: Address): void {
+    if (!mayOwnClaims(address)) return;
+    const owners = this.#absentOwners.get(address.namespace) ?? [];
+    owners.push(address);
+    this.#absentOwners.set(address.namespace, owners);
   }
 
   /** Returns true if the write has to wait for {@link findOrphans}. */
@@ -152,7 +165,8 @@ export class Protection {
     const id = this.#remember(this.#written, address, write);
     const ownersNow = new Set(readable(current)?.owners.map((owner) => owner.id));
     const owners = readable(wanted)?.owners.filter((owner) => !ownersNow.has(owner.id)) ?? [];
-    const mayHideOwners = wanted === 'opaque' && isStorage(key, current);
+    const mayHideOwners =
+      wanted === 'opaque' && (isStorage(key, wanted) || (await this.mayHideHarm(write)));
     if (owners.length === 0 && !mayHideOwners) return false;
     const isNeeded = isVolume(write) || !!(await this.harmOf({ ...write, wanted: undefined }));
     const adoption = { address, id, owners, isNewId: isReplaced(write), isNeeded };
@@ -171,7 +185,9 @@ export class Protection {
         if (!(await this.#lacksOwner(adoption, successors))) continue;
         orphans.set(key, HARMS.orphan);
         this.#adoptions.delete(key);
-        if (adoption.isNewId) this.#withheld.set(adoption.id, key);
+        if (!adoption.isNewId) continue;
+        this.#withheld.set(adoption.id, key);
+        this.#addAbsentOwner(adoption.address);
       }
     }
     return orphans;
@@ -203,7 +219,10 @@ export class Protection {
     { address, owners, isNeeded }: Adoption,
     successors: ReadonlyMap<string, string>,
   ): Promise<boolean> {
-    if (owners.length === 0) return this.#namespacesLackingOwners.has(address.namespace);
+    if (owners.length === 0)
+      return [address.namespace, ''].some((namespace) =>
+        this.#absentOwners.get(namespace)?.some((owner) => mayOwn(owner, address)),
+      );
     for (const old of owners) {
       const owner = { ...old, id: successors.get(old.id) ?? old.id };
       const ids = idsOf(owner, address.namespace);

@@ -176,20 +176,26 @@ describe('a plan', { concurrency: 4 }, () => {
     );
   });
 
-  it('takes an encrypted claim back with a warning, unless a possible owner stays away', async () => {
-    const { prefix } = await change({}, {});
-    const put = (text: string) =>
-      store.put({ [prefix + CLAIM]: encrypted(text), [prefix + SET]: encrypted(text) });
-    const undo = `undo --prefix=${prefix} --rev=${await put('1')}`;
-    await put('2');
-    assert.match(
-      await store.kvorum(undo),
-      /2 keys to replace.*warning: 2 keys [^\n]*can cost a volume/s,
-    );
-    await store.client.delete(prefix + SET);
-    await put('3');
-    assert.match(await store.kvorum(undo), /Nothing else to change/);
-  });
+  for (const [recreated, written] of Object.entries({
+    'statefulsets/n/other': 2,
+    [SET]: 0,
+    'a.io/carts/n/a': 0,
+  })) {
+    it(`takes back ${written} of an encrypted claim and StatefulSet if ${recreated} stays away`, async () => {
+      const { prefix } = await change({}, {});
+      const keys = ['persistentvolumeclaims/n/data-a-0', SET, recreated];
+      const put = (text: string) =>
+        store.put(Object.fromEntries(keys.map((key) => [prefix + key, encrypted(text)])));
+      const revision = await put('1');
+      await store.client.delete(prefix + recreated);
+      await put('2');
+      const output = await store.kvorum(
+        `undo --prefix=${prefix} --rev=${revision} --allow-other-encodings`,
+      );
+      for (const line of [/(\d) keys? to replace/, /warning: (\d) key.*can cost a volume/])
+        assert.equal(Number(line.exec(output)?.[1] ?? 0), written, output);
+    });
+  }
 
   it('warns before it recreates an encrypted volume', async () => {
     const { undo } = await change({ [VOLUME]: encrypted('1') }, {});
