@@ -75,7 +75,7 @@ export function maintenanceMethods(
         }),
       );
     }),
-    snapshotMethod(server, clock),
+    snapshotMethod(server, clock, server.scope),
     unary(moveLeader.path, 'admin', (bytes, reply) => {
       const { targetId } = MoveLeaderRequest.decode(bytes);
       settle(server.leadership.moveTo(targetId), reply, () => MoveLeaderResponse.encode({}));
