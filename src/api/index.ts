@@ -84,7 +84,7 @@ export function createRpcService(
     ...watchMethods(server, headers, clock, limits.watches),
     ...leaseMethods(server, headers, server.leases.requests, server.scope, limits.leases),
     ...clusterMethods(server, headers),
-    ...maintenanceMethods(server, headers, { clock, serving }),
+    ...maintenanceMethods(server, headers, serving),
     ...concurrencyMethods(server, headers, limits),
     ...authMethods(server, headers, limits.auth),
     ...inspectMethods(server, headers, auditLogPath),

@@ -1,4 +1,3 @@
-import type { Clock } from '../base/clock.js';
 import { GrpcCode, RpcError } from '../base/errors.js';
 import {
   DowngradeRequest_DowngradeAction as Action,
@@ -46,8 +45,10 @@ const OWN_RECORDS_BYTES = 4096;
 export function maintenanceMethods(
   server: KvorumServer,
   headers: ResponseHeaders,
-  { clock, serving }: { readonly clock: Clock; readonly serving: ServingState },
+  serving: ServingState,
 ): RpcMethod[] {
+  // Timers must end with the member, even if a call still waits for the disk.
+  const clock = server.scope;
   const { alarm, status, hash, hashKv, moveLeader } = Maintenance.methods;
   return [
     unary(alarm.path, 'authenticated', (bytes, reply, context) =>
@@ -75,7 +76,7 @@ export function maintenanceMethods(
         }),
       );
     }),
-    snapshotMethod(server, clock, server.scope),
+    snapshotMethod(server, clock),
     unary(moveLeader.path, 'admin', (bytes, reply) => {
       const { targetId } = MoveLeaderRequest.decode(bytes);
       settle(server.leadership.moveTo(targetId), reply, () => MoveLeaderResponse.encode({}));

@@ -50,8 +50,8 @@ export type SnapshotSource = {
 };
 
 /** Maintenance.Snapshot: sends the database as a file, followed by its SHA-256. */
-export function snapshotMethod(server: SnapshotSource, clock: Clock, scope = clock): StreamMethod {
-  const dependencies = { server, clock, scope, places: new Semaphore(MAX_OPEN, MAX_WAITING) };
+export function snapshotMethod(server: SnapshotSource, clock: Clock): StreamMethod {
+  const dependencies = { server, clock, places: new Semaphore(MAX_OPEN, MAX_WAITING) };
   return {
     kind: 'server',
     path: Maintenance.methods.snapshot.path,
@@ -63,8 +63,6 @@ export function snapshotMethod(server: SnapshotSource, clock: Clock, scope = clo
 interface SnapshotDependencies {
   readonly server: SnapshotSource;
   readonly clock: Clock;
-  /** For timers, which must end with the member even if a read still waits for the disk. */
-  readonly scope: Clock;
   readonly places: Semaphore;
 }
 
@@ -100,10 +98,10 @@ class SnapshotCall implements StreamReceiver {
 
   async #answer(bytes: Buffer): Promise<void> {
     SnapshotRequest.decode(bytes);
-    const { server, scope, places } = this.#dependencies;
+    const { server, clock, places } = this.#dependencies;
     if (!(await places.take(this.#closed.signal))) throw new EtcdError('RequestTooManyRequests');
     // It keeps tables from its first pass over the data, long before the first message.
-    const stopChecking = scope.setInterval(() => {
+    const stopChecking = clock.setInterval(() => {
       if (server.backend.space.isNeededBack) this.#call.end(roomNeededError());
     }, ROOM_CHECK_MS);
     try {
@@ -165,9 +163,9 @@ class SnapshotCall implements StreamReceiver {
    * disconnected, and so is one that has stopped reading while the disk is nearly full.
    */
   async #waitForClient(): Promise<void> {
-    const { clock, scope, places } = this.#dependencies;
+    const { clock, places } = this.#dependencies;
     const startMs = clock.nowMs();
-    const stopChecking = scope.setInterval(() => {
+    const stopChecking = clock.setInterval(() => {
       const isSlow = clock.nowMs() - startMs >= this.#patienceMs;
       if (isSlow && places.waitingCount > 0) this.#call.end(slowStreamError());
       else if (clock.nowMs() - startMs >= STALLED_MS) void this.#endIfDiskIsLow();
