@@ -2,27 +2,34 @@ import { shellBytes } from '../src/base/shell-bytes.js';
 import { idOf, ObjectHistory, undoFlags } from '../src/kubernetes/object-history.js';
 import { Problem, useAnswer } from './answers.js';
 import { read } from './gateway.js';
-import type { HistoryAnswer } from './inspect.js';
+import type { HistoryAnswer, KeyVersion } from './inspect.js';
 import { bytesOf, type Key } from './keys.js';
 import { CopyButton } from './take-away.js';
 import { Wrapped } from './wrapped.js';
 
-/** The changes of a key from revision `first` to `last`, both included. */
+/** Versions of a key, newest first. */
 interface Span {
   readonly name: Key;
-  readonly first: number;
-  readonly last: number;
+  /** Those to take back. */
+  readonly changes: readonly KeyVersion[];
+  /** Those that follow them on the page. */
+  readonly later: readonly KeyVersion[];
 }
+
+const boundsOf = ({ changes }: Span) => ({
+  first: Number(changes.at(-1)?.revision),
+  last: Number(changes[0]?.revision),
+});
 
 /** The command that takes back a span. The web UI itself never writes. */
 export function UndoLine(span: Span) {
-  const { name, first, last } = span;
+  const { first, last } = boundsOf(span);
   return (
     <section aria-labelledby="undo">
       <h2 id="undo">
         Undo {first === last ? `revision ${last}` : `revisions ${first} to ${last}`}
       </h2>
-      {name.includes('\0') ? (
+      {span.name.includes('\0') ? (
         <p class="note">
           No command line can name a key with a zero byte. Take a line of{' '}
           <code class="code">kvorum history --prefix</code> instead.
@@ -62,14 +69,22 @@ function Command(span: Span) {
   );
 }
 
-async function commandFor({ name, first, last }: Span, signal: AbortSignal) {
+async function commandFor(span: Span, signal: AbortSignal) {
+  const { name, changes } = span;
+  const { first, last } = boundsOf(span);
   const history = historyOf(name, first, signal);
   const deletion = await history.deletionAt(first - 1);
   const wanted = await history.versionAt(first - 1);
   const current = await historyOf(name, last, signal).versionAt(last);
-  const id = current && idOf(current);
-  const endsObject = id !== undefined && wanted !== undefined && id !== idOf(wanted);
-  const flags = undoFlags(deletion?.moment ?? first - 1, last);
+  const endsObject =
+    current?.object !== undefined &&
+    wanted !== undefined &&
+    // Encryption hides the UID.
+    ([current.object, wanted.object].includes('opaque')
+      ? wanted.deleted || changes.some((change) => change.deleted === true)
+      : idOf(current) !== idOf(wanted));
+  const end = current?.markedUnixMs === undefined ? last : await endOfDeletion(span, signal);
+  const flags = undoFlags(deletion?.moment ?? first - 1, end);
   const key = shellBytes(bytesOf(name));
   const looksLikeFlag = name.startsWith('-');
   const isNamespace = typeof wanted?.object === 'object' && wanted.object.kind === 'Namespace';
@@ -87,6 +102,18 @@ async function commandFor({ name, first, last }: Span, signal: AbortSignal) {
     endsObject,
     notes: notes.filter((note) => typeof note === 'string'),
   };
+}
+
+/** The undo of a mark takes back the whole deletion. Otherwise its later steps would count as writes to keep. */
+async function endOfDeletion(span: Span, signal: AbortSignal): Promise<number> {
+  let end = boundsOf(span).last;
+  const history = historyOf(span.name, Number(span.later[0]?.revision ?? end), signal);
+  for (const { revision, deleted } of [...span.later].reverse()) {
+    if (deleted === true) return Number(revision);
+    if ((await history.versionAt(Number(revision)))?.markedUnixMs === undefined) break;
+    end = Number(revision);
+  }
+  return end;
 }
 
 const historyOf = (name: Key, newest: number, signal: AbortSignal): ObjectHistory =>

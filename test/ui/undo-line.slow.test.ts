@@ -102,15 +102,45 @@ test("a key's history shows an undo line that a shell can run", async (t) => {
     await savePicture(tab, 'phone-undo');
   });
 
-  await t.test('with a warning if it removes a recreated object', async () => {
-    assert.equal(await tab.evaluate("document.querySelector('.problem')"), null);
-    const key = '/registry/persistentvolumeclaims/shop/again';
-    await put(key, claim({ uid: 'old' }));
+  await t.test('for the whole deletion if only its mark is chosen', async () => {
+    const key = '/registry/persistentvolumeclaims/shop/marked';
+    const marked = claim({ deletionTimestamp: '2026-12-17T09:30:00Z' });
+    const lastGood = await put(key, claim({}));
+    const last = await put(key, marked, marked);
     await client.delete(key);
-    await put(key, claim({ uid: 'new' }));
     await show(key);
-    await tab.shows('Kubernetes may delete its data');
+    await tab.shows(`--until=${last + 1}`);
+    for (const choice of [`${lastGood} as the older`, `${lastGood + 1} as the newer`])
+      await tab.evaluate(`document.querySelector('[aria-label^="Use ${choice}"]').click()`);
+    await tab.shows(`Undo revision ${lastGood + 1}`);
+    await runLine(`--rev=${lastGood}`);
+    assert.equal(await get(key), claim({}));
   });
+
+  for (const [name, form] of [
+    ['plain', (uid: string) => claim({ uid })],
+    ['encrypted', (uid: string) => `k8s:enc:aescbc:v1:key1:${uid}`],
+  ] as const) {
+    await t.test(`with a warning if it removes a recreated object (${name})`, async () => {
+      const key = `/registry/persistentvolumeclaims/shop/${name}`;
+      const changed = await put(key, form('old'), form('old'));
+      await show(key);
+      await tab.shows(`--until=${changed}`);
+      assert.equal(await tab.evaluate("document.querySelector('.problem')"), null);
+      await client.delete(key);
+      const recreated = await put(key, form('new'));
+      await show('/chosen');
+      await tab.shows('undo /chosen');
+      await show(key);
+      await tab.shows(`--until=${recreated}`);
+      await tab.shows('Kubernetes may delete its data');
+      await tab.evaluate(
+        `document.querySelector('[aria-label^="Use ${changed} as the older"]').click()`,
+      );
+      await tab.shows(`--rev=${changed} --until=${recreated}`);
+      await tab.shows('Kubernetes may delete its data');
+    });
+  }
 
   assert.deepEqual(tab.complaints, []);
 });

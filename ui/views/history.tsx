@@ -112,8 +112,8 @@ function Versions({
       {older !== newer && (
         <UndoLine
           name={name}
-          first={Number(versions[Math.max(older, newer) - 1]?.revision)}
-          last={Number(versions[Math.min(older, newer)]?.revision)}
+          changes={versions.slice(Math.min(older, newer), Math.max(older, newer))}
+          later={versions.slice(0, Math.min(older, newer))}
         />
       )}
       <Comparison name={name} older={first} newer={second} />
