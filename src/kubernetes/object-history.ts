@@ -4,7 +4,7 @@
  * The web UI imports this file too, so it uses nothing of Node.js.
  */
 import { inflatedSizeOf } from './compression.js';
-import { lifecycleOf } from './lifecycle.js';
+import { type Lifecycle, lifecycleOf } from './lifecycle.js';
 import { readStoredValue } from './stored-value.js';
 import { isFields } from './yaml.js';
 
@@ -32,7 +32,7 @@ export interface Version extends Omit<StoredVersion, 'value'> {
   readonly sizeBytes: number;
   /** As in {@link lifecycleOf}, but only what is needed here. */
   readonly object:
-    | { readonly id: string; readonly kind: string; readonly hasController: boolean }
+    | (Pick<Lifecycle, 'id' | 'kind' | 'hasController'> & { readonly hasOwner: boolean })
     | 'opaque'
     | undefined;
   /** When its deletion was requested; undefined if it has no mark that can be read. */
@@ -160,13 +160,14 @@ function summarize({ revision, deleted, version, value }: StoredVersion): Versio
   const object = lifecycleOf(value);
   const common = { revision, deleted, version, sizeBytes: inflatedSizeOf(value) };
   if (typeof object !== 'object') return { ...common, object, markedUnixMs: undefined };
-  const { id, kind, hasController, deletionTimestamp } = object;
+  const { id, kind, hasController, owners, deletionTimestamp } = object;
   // The timestamp is the end of the grace period.
   const markedUnixMs =
     deletionTimestamp === undefined
       ? undefined
       : Math.max(Date.parse(deletionTimestamp) - gracePeriodMs(value) || 0, 0);
-  return { ...common, object: { id, kind, hasController }, markedUnixMs };
+  const hasOwner = owners.length > 0;
+  return { ...common, object: { id, kind, hasController, hasOwner }, markedUnixMs };
 }
 
 function gracePeriodMs(value: Uint8Array): number {

@@ -90,6 +90,27 @@ test('a namespace comes back with a claim that was marked before it', async () =
   assert.deepEqual(await store.content('/both/'), good);
 });
 
+test('a marked claim does not come back before its owner', async () => {
+  const keys = ['namespaces/shop', 'statefulsets/shop/a', 'claims/shop/a'];
+  const [namespace = '', owner = '', claim = ''] = keys.map((key) => `/owned/${key}`);
+  const owned = { ownerReferences: [{ kind: 'StatefulSet', name: 'a', uid: 'set' }] };
+  const good = {
+    [namespace]: object({ uid: 'shop' }, 'Namespace'),
+    [owner]: object({ uid: 'set' }, 'StatefulSet'),
+    [claim]: object(owned),
+  };
+  await store.put(good);
+  await store.put({ [claim]: object({ ...owned, ...MARK }) });
+  await store.put({ [namespace]: object({ uid: 'shop', ...MARK }, 'Namespace') });
+  for (const key of [claim, owner, namespace]) await store.client.delete(key);
+
+  const [{ row = '', lines = [] } = {}] = await rowsOf('/owned/namespaces/');
+  assert.equal(lines.length, 1);
+  const [, flag = ''] = /unless the last line has (--rev=\d+)/.exec(row) ?? [];
+  await store.kvorum(`${lines[0]?.replace(/--rev=\d+/, flag)} --yes`);
+  assert.deepEqual(await store.content('/owned/'), good);
+});
+
 test('a row says so if it has too many terminating objects for a line each', async () => {
   for (const value of [object(), object(MARK)])
     for (let at = 0; at < 21; at++) await store.put({ [`/crowd/claims/shop/${at}`]: value });

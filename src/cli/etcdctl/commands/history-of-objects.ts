@@ -41,6 +41,12 @@ const mayNameObject = (key: Buffer): boolean =>
 const lineOf = (key: Buffer, { moment, end }: ObjectDeletion, revision: number): string =>
   `${shellBytes(key)} ${undoFlags(moment, Math.max(end, revision))}`;
 
+/** A line of its own would restore the object before its owner, and the garbage collector would mark it again. */
+const ownedNote = (moment: ObjectDeletion['moment']): string =>
+  typeof moment === 'number'
+    ? `it has an owner, and comes back with its deletionTimestamp unless the last line has --rev=${moment}, which also takes back the writes in between`
+    : 'it has an owner, and comes back with its deletionTimestamp';
+
 /** Must be asked about the rows from the newest to the oldest. */
 export class TerminatingObjects {
   readonly #cluster: Cluster;
@@ -110,9 +116,10 @@ export class TerminatingObjects {
         if (this.#left.objects-- <= 0) return false;
         const deletion = await this.#deletionInGroup(key, start);
         if (deletion === undefined) continue;
-        if (lines.length === MAX_ROW_OBJECTS) return false;
-        notes.push(`${showKey(key)}: ${deletion.note}`);
-        lines.push(lineOf(key, deletion, end));
+        if (notes.length === MAX_ROW_OBJECTS) return false;
+        const { hasOwner, moment, note } = deletion;
+        notes.push(`${showKey(key)}: ${hasOwner ? ownedNote(moment) : note}`);
+        if (!hasOwner) lines.push(lineOf(key, deletion, end));
       }
       return true;
     };
@@ -121,13 +128,17 @@ export class TerminatingObjects {
     return { notes, lines };
   }
 
-  async #deletionInGroup(key: Buffer, revision: number): Promise<ObjectDeletion | undefined> {
+  async #deletionInGroup(
+    key: Buffer,
+    revision: number,
+  ): Promise<(ObjectDeletion & { readonly hasOwner: boolean }) | undefined> {
     const history = this.#open(key, revision);
     const object = (await history.versionAt(revision))?.object;
     // A controller has replaced its terminating Pod already.
     if (typeof object !== 'object' || (object.kind === 'Pod' && object.hasController))
       return undefined;
-    return history.deletionAt(revision);
+    const deletion = await history.deletionAt(revision);
+    return deletion && { ...deletion, hasOwner: object.hasOwner };
   }
 
   /** The history of a revision's first key, if that is an object. */
