@@ -7,7 +7,6 @@ import {
   Dependents,
   type Doubt,
   Encodings,
-  endsObject,
   type Harm,
   type ObjectWrite,
   Protection,
@@ -36,7 +35,7 @@ const ABSENT_OWNERS =
   'note: if a deleted object owns others, restart kube-controller-manager, best before the write. It remembers that owner as deleted, and may delete what it owns\n';
 
 const UNSEEN_DEPENDENTS =
-  'warning: this user may not read all objects. A claim that belongs to a deleted or replaced object goes unnoticed, and Kubernetes deletes it\n';
+  'warning: this user may not read all objects, so owners and StatefulSets cannot be checked. A write may make Kubernetes delete a claim or a volume\n';
 const HIDDEN_HARM =
   'that cannot be read here, and can cost a volume. Go on only if the old version was not terminating, its owners and claims exist or come back, and no StatefulSet with whenScaled: Delete shrinks';
 const HOW_TO_NAME = {
@@ -107,8 +106,7 @@ export class ObjectChecks {
       isSameKey: current !== undefined && current.createRevision === source?.createRevision,
       wantedRevision: source?.modRevision ?? 0,
     };
-    if (write.address === undefined && this.#surveys.wasDenied && endsObject(write))
-      this.#notes.add(UNSEEN_DEPENDENTS);
+    if (write.address === undefined && this.#surveys.wasDenied) this.#notes.add(UNSEEN_DEPENDENTS);
     const harm = await this.protection.harmOf(write);
     if (harm === undefined && (await this.protection.mayHideHarm(write)))
       this.#mayHideHarm.add(write.key.toString('latin1'));

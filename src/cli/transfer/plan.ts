@@ -241,16 +241,23 @@ export class Plan {
   /** Adds each waiting write again, now that all owners are known. */
   async #decideWaiting(): Promise<void> {
     const orphans = await this.objects.findOrphans();
+    for await (const batch of inBatches(this.#waiting())) {
+      const answers = await Promise.all(
+        batch.map(({ key, guard }) => (guard === 0 ? undefined : this.present.range({ key }))),
+      );
+      for (const [at, change] of batch.entries()) {
+        const current = answers[at]?.kvs[0];
+        await (orphans.has(change.key.toString('latin1'))
+          ? this.#addUnwritten({ ...change, action: 'spared' })
+          : this.#addWrite(change, current, objectWriteOf(change, current)));
+      }
+    }
+  }
+
+  async *#waiting(): AsyncGenerator<Change> {
     for await (const record of this.#spool.records()) {
       const change = decode(record);
-      const { action, key, guard } = change;
-      if (action !== 'waiting') continue;
-      if (orphans.has(key.toString('latin1'))) {
-        await this.#addUnwritten({ ...change, action: 'spared' });
-        continue;
-      }
-      const current = guard === 0 ? undefined : (await this.present.range({ key })).kvs[0];
-      await this.#addWrite(change, current, objectWriteOf(change, current));
+      if (change.action === 'waiting') yield change;
     }
   }
 

@@ -22,6 +22,12 @@ export const isStorage = (key: Buffer, object: StoredObject): boolean =>
 export const mayOwnClaims = ({ resource }: Address): boolean =>
   resource === 'statefulsets/' || (resource.includes('.') && resource !== DEFINITIONS);
 
+/** The StatefulSets whose claim this may be: `my-db` and `db` for `data-my-db-0`. */
+export const setsOfClaim = (name: string): string[] => {
+  const parts = /-\d+$/.test(name) ? name.split('-').slice(1, -1) : [];
+  return parts.map((_, at) => parts.slice(at).join('-'));
+};
+
 export const hasFinalizer = (object: StoredObject): boolean =>
   readable(object)?.finalizers.some((name) => !INNER_FINALIZERS.includes(name)) === true;
 
@@ -47,6 +53,7 @@ type PresentPair = StoredPair & { readonly createRevision: number };
 export type ReadObjects = (registry: string, namespace: string) => AsyncIterable<PresentPair>;
 
 interface Found {
+  readonly resource: string;
   readonly namespace: string;
   readonly owners: readonly Owner[];
   readonly isBeingDeleted: boolean;
@@ -64,8 +71,9 @@ export class Dependents {
   readonly #namespacesWithOpaqueClaims = new Set<string>();
   /** The numbers of pods such as `db-0`, by `namespace/db`. */
   readonly #ordinals = new Map<string, Set<number>>();
-  /** The revisions at which claims were created, by namespace and name. */
-  readonly #claims = new Map<string, Map<string, number>>();
+  /** The revision at which the newest claim for such a pod was created, by `namespace/db-0`. */
+  readonly #claims = new Map<string, number>();
+  readonly #terminatingNamespaces = new Set<string>();
 
   constructor(readObjects: ReadObjects) {
     this.#readObjects = readObjects;
@@ -97,6 +105,11 @@ export class Dependents {
     return false;
   }
 
+  async isTerminating(registry: string, namespace: string): Promise<boolean> {
+    await this.#read(registry, namespace);
+    return this.#terminatingNamespaces.has(namespace);
+  }
+
   /** The numbers of the pods that have the name of a StatefulSet. */
   async ordinalsOf({ registry, namespace, name }: Address): Promise<number[]> {
     await this.#read(registry, namespace);
@@ -105,9 +118,8 @@ export class Dependents {
 
   /** Whether such a pod has a claim that was created after a revision. */
   async hasClaimSince(address: Address, revision: number): Promise<boolean> {
-    const endings = (await this.ordinalsOf(address)).map((at) => `-${address.name}-${at}`);
-    return [...(this.#claims.get(address.namespace) ?? [])].some(
-      ([name, created]) => created > revision && endings.some((ending) => name.endsWith(ending)),
+    return (await this.ordinalsOf(address)).some(
+      (at) => (this.#claims.get(`${address.namespace}/${address.name}-${at}`) ?? 0) > revision,
     );
   }
 
@@ -116,9 +128,10 @@ export class Dependents {
     if (set === undefined) return;
     if (resource === 'pods/')
       this.#ordinals.set(set, (this.#ordinals.get(set) ?? new Set<number>()).add(Number(ordinal)));
-    if (resource === 'persistentvolumeclaims/') {
-      const claims = this.#claims.get(namespace) ?? new Map<string, number>();
-      this.#claims.set(namespace, claims.set(name, createRevision));
+    if (resource !== 'persistentvolumeclaims/') return;
+    for (const each of setsOfClaim(name)) {
+      const pod = `${namespace}/${each}-${ordinal}`;
+      this.#claims.set(pod, Math.max(this.#claims.get(pod) ?? 0, createRevision));
     }
   }
 
@@ -130,7 +143,11 @@ export class Dependents {
     for await (const pair of this.#readObjects(registry, scope)) this.#add(registry, pair);
     // The loop also visits what it adds.
     for (const id of this.#needed) {
-      const { owners = [], namespace = '' } = this.#objects.get(id) ?? {};
+      const found = this.#objects.get(id);
+      if (found === undefined) continue;
+      const { owners, resource, namespace } = found;
+      const [group, plural] = resource.split('/');
+      this.#containers.add(`namespaces/${namespace}`).add(`${DEFINITIONS}${plural}.${group}`);
       for (const each of owners.flatMap((owner) => idsOf(owner, namespace))) this.#needed.add(each);
     }
   }
@@ -140,19 +157,18 @@ export class Dependents {
     if (address === undefined || object === undefined) return;
     if (this.#objects.size >= MAX_OBJECTS)
       throw new Error('the cluster has too many objects to check their owners: take one namespace');
-    const { resource, namespace } = address;
+    const { resource, namespace, name } = address;
     const { owners = [], isBeingDeleted = false } = readable(object) ?? {};
     // A copy, since a part of a JSON text keeps all of it in memory.
     const [id, found] = structuredClone([
       idOf(address, object),
-      { namespace, owners, isBeingDeleted },
+      { resource, namespace, owners, isBeingDeleted },
     ] as const);
     this.#objects.set(id, found);
     this.#addName(address, pair.createRevision);
+    if (resource === 'namespaces/' && isBeingDeleted) this.#terminatingNamespaces.add(name);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;
-    const [group, plural] = resource.split('/');
     this.#needed.add(id);
-    this.#containers.add(`namespaces/${namespace}`).add(`${DEFINITIONS}${plural}.${group}`);
     if (object === 'opaque' && namespace !== '') this.#namespacesWithOpaqueClaims.add(namespace);
   }
 }

@@ -9,7 +9,7 @@ export {
   type StoredObject,
   type StoredPair,
 } from './objects.js';
-export { endsObject, type Harm, Protection } from './protection.js';
+export { type Harm, Protection } from './protection.js';
 export { bringsBackUid, sideEffectsOf } from './side-effects.js';
 export { type StoreReader, Surveys } from './surveys.js';
 export { NO_OBJECT, type Place, WriteOrder } from './write-order.js';

@@ -12,6 +12,7 @@ import {
   isStorage,
   MAX_OBJECTS,
   mayOwnClaims,
+  setsOfClaim,
 } from './dependents.js';
 import { type ObjectWrite, readable } from './objects.js';
 
@@ -22,9 +23,10 @@ const HARMS = {
   finalizer: 'the object would end, and its finalizer stands for something outside the store',
   owner:
     'the object would end, and a claim, a volume or an object with a finalizer may belong to it',
-  scale: 'the StatefulSet would shrink, and delete the claims of its last pods',
+  scale:
+    'the StatefulSet would shrink, and delete the claims of its last pods (a restored autoscaler or operator can cause that too)',
   orphan:
-    "the object's old owner or claim may not come back, and Kubernetes would then delete it with its storage",
+    "the object's old owner or claim may not come back or stay, and Kubernetes would then delete it with its storage",
   hidden:
     'the object is encrypted or unreadable, and its old version might make Kubernetes delete a volume',
 } as const;
@@ -58,15 +60,11 @@ const isDeleted = ({ current, wanted }: ObjectWrite): boolean =>
   wanted === undefined ||
   (readable(wanted)?.isBeingDeleted === true && readable(current)?.isBeingDeleted !== true);
 
-export const endsObject = (write: CheckedWrite): boolean =>
+const endsObject = (write: CheckedWrite): boolean =>
   write.current !== undefined && (isDeleted(write) || isReplaced(write));
 
 const isVolume = ({ key, current, wanted }: ObjectWrite): boolean =>
   isStorage(key, current ?? wanted) && VOLUME_KEY.test(key.toString('latin1'));
-
-/** A custom resource may own anything, but the StatefulSet `db` only claims such as `data-db-0`. */
-const mayOwn = (owner: Address, { name }: Address): boolean =>
-  owner.resource !== 'statefulsets/' || name.replace(/\d+$/, '').endsWith(`-${owner.name}-`);
 
 function losesClaim({ current, wanted }: ObjectWrite): boolean {
   const [now, then] = [current, wanted].map((object) => readable(object)?.claimId);
@@ -82,8 +80,13 @@ export class Protection {
   /** The ids that the plan writes, and those that stay away because their write is left out, each with its key. */
   readonly #written = new Map<string, string>();
   readonly #withheld = new Map<string, string>();
-  /** By namespace: the withheld objects that may be the owners of encrypted ones. */
-  readonly #absentOwners = new Map<string, Address[]>();
+  /**
+   * The withheld objects that may be the owners of encrypted ones. A StatefulSet is `namespace/db`, and only owns claims
+   * such as `data-db-0`. A custom resource is `namespace/`, and may own anything.
+   */
+  readonly #absentOwners = new Set<string>();
+  /** The namespaces that the plan writes with their `deletionTimestamp`. */
+  readonly #markedNamespaces = new Set<string>();
   /** By key. */
   readonly #adoptions = new Map<string, Adoption>();
 
@@ -95,17 +98,15 @@ export class Protection {
     const { key, current, wanted, address } = write;
     const isHidden = wanted !== undefined && [current, wanted].includes('opaque');
     if (await this.#mayDropClaims(write)) return wanted === 'opaque' ? HARMS.hidden : HARMS.scale;
+    if (address && isDeleted(write) && (await this.#dependents.isNeededContainer(address)))
+      return HARMS.owner;
     if (current === undefined) return undefined;
     if (isHidden && isVolume(write)) return HARMS.hidden;
     if (losesClaim(write)) return HARMS.storage;
     if (!endsObject(write)) return undefined;
     if (isStorage(key, current)) return isHidden ? HARMS.hidden : HARMS.storage;
     if (hasFinalizer(current)) return HARMS.finalizer;
-    if (address === undefined) return undefined;
-    const isNeeded =
-      (await this.#dependents.isNeededOwner(address, current)) ||
-      (isDeleted(write) && (await this.#dependents.isNeededContainer(address)));
-    if (!isNeeded) return undefined;
+    if (!address || !(await this.#dependents.isNeededOwner(address, current))) return undefined;
     return isHidden ? HARMS.hidden : HARMS.owner;
   }
 
@@ -153,16 +154,19 @@ export class Protection {
 
   #addAbsentOwner(address: Address): void {
     if (!mayOwnClaims(address)) return;
-    const owners = this.#absentOwners.get(address.namespace) ?? [];
-    owners.push(address);
-    this.#absentOwners.set(address.namespace, owners);
+    const { resource, namespace, name } = address;
+    this.#absentOwners.add(`${namespace}/${resource === 'statefulsets/' ? name : ''}`);
   }
 
   /** Returns true if the write has to wait for {@link findOrphans}. */
   async expect(write: CheckedWrite): Promise<boolean> {
     const { key, address, current, wanted } = write;
-    if (address === undefined || address.resource === 'events/' || isDeleted(write)) return false;
-    const id = this.#remember(this.#written, address, write);
+    if (address === undefined || address.resource === 'events/') return false;
+    const isMarked = readable(wanted)?.isBeingDeleted === true;
+    if (isMarked && address.resource === 'namespaces/') this.#markedNamespaces.add(address.name);
+    if (wanted === undefined || (isDeleted(write) && !isVolume(write))) return false;
+    // A terminating object does not count as an owner.
+    const id = isMarked ? idOf(address, wanted) : this.#remember(this.#written, address, write);
     const ownersNow = new Set(readable(current)?.owners.map((owner) => owner.id));
     const owners = readable(wanted)?.owners.filter((owner) => !ownersNow.has(owner.id)) ?? [];
     const mayHideOwners =
@@ -221,16 +225,28 @@ export class Protection {
   ): Promise<boolean> {
     if (owners.length === 0)
       return [address.namespace, ''].some((namespace) =>
-        this.#absentOwners.get(namespace)?.some((owner) => mayOwn(owner, address)),
+        ['', ...setsOfClaim(address.name)].some((name) =>
+          this.#absentOwners.has(`${namespace}/${name}`),
+        ),
       );
     for (const old of owners) {
       const owner = { ...old, id: successors.get(old.id) ?? old.id };
       const ids = idsOf(owner, address.namespace);
       if (ids.some((id) => this.#withheld.has(id))) return true;
-      if (!isNeeded || ids.some((id) => this.#written.has(id))) continue;
+      if (!isNeeded) continue;
+      if (await this.#goesWithNamespace(owner, address.registry)) return true;
+      if (ids.some((id) => this.#written.has(id))) continue;
       if (!(await this.#dependents.has(owner, address))) return true;
     }
     return false;
+  }
+
+  /** Also if the plan rescues the claim's namespace: its controller may delete once more. */
+  async #goesWithNamespace({ namespace }: Owner, registry: string): Promise<boolean> {
+    if (namespace === undefined) return false;
+    return (
+      this.#markedNamespaces.has(namespace) || this.#dependents.isTerminating(registry, namespace)
+    );
   }
 
   #remember(

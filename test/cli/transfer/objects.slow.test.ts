@@ -22,9 +22,16 @@ const ownedBy = (uid: string) => ({
   ownerReferences: [{ kind: uid.split('-')[0], name: 'a', uid }],
 });
 const claim = (id: string, metadata = {}) => object(`PersistentVolumeClaim-${id}`, metadata);
-function volume(id: string, persistentVolumeReclaimPolicy = 'Delete', namespace = 'n') {
+function volume(
+  id: string,
+  persistentVolumeReclaimPolicy = 'Delete',
+  namespace = 'n',
+  metadata = {},
+) {
   const claimRef = { namespace, name: 'a', uid: `PersistentVolumeClaim-${id}` };
-  return object('PersistentVolume-1', {}, { spec: { claimRef, persistentVolumeReclaimPolicy } });
+  return object('PersistentVolume-1', metadata, {
+    spec: { claimRef, persistentVolumeReclaimPolicy },
+  });
 }
 const encrypted = (text: string) => `k8s:enc:aescbc:v1:key1:${text.padEnd(32, '\0')}`;
 const SHRINKING = {
@@ -90,6 +97,27 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
     'apiextensions.k8s.io/customresourcedefinitions/tills.a.io': ['', object('D-2'), 'delete'],
   },
+  "the definition of a claim's owner": {
+    'a.io/carts/n/a': ['', object('Cart-1'), 'spared'],
+    'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
+    [CLAIM]: ['', claim('1', ownedBy('Cart-1')), 'spared'],
+  },
+  'a claim from the return of its namespace with a mark': {
+    'namespaces/m': [object('Namespace-2', MARK), '', 'spared'],
+    'persistentvolumeclaims/m/a': [claim('1'), claim('1'), 'same'],
+  },
+  'a retained volume whose claim or namespace is terminating, now or then': {
+    'namespaces/now': [object('Namespace-2'), object('Namespace-2', MARK), 'replace'],
+    'namespaces/then': [object('Namespace-3', MARK), '', 'create'],
+    'persistentvolumeclaims/now/a': [claim('1'), '', 'create'],
+    'persistentvolumeclaims/now/b': [claim('2'), claim('2'), 'same'],
+    'persistentvolumeclaims/then/a': [claim('3'), '', 'create'],
+    [CLAIM]: [claim('4', MARK), claim('4', { ...MARK, labels: { a: 'b' } }), 'replace'],
+    [`${VOLUME}1`]: [volume('1', 'Delete', 'now'), volume('1', 'Retain', 'now'), 'spared'],
+    [`${VOLUME}2`]: [volume('2', 'Delete', 'now'), volume('2', 'Retain', 'now'), 'spared'],
+    [`${VOLUME}3`]: [volume('3', 'Delete', 'then'), '', 'spared'],
+    [`${VOLUME}4`]: [volume('4'), volume('4', 'Retain'), 'spared'],
+  },
   'what would belong to an old object that stays away': {
     'configmaps/n/a': [object('ConfigMap-1', ownedBy('Secret-1')), '', 'spared'],
     'secrets/n/a': [object('Secret-1', ownedBy('Service-1')), object('Secret-2'), 'spared'],
@@ -99,6 +127,10 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [CLAIM]: [claim('1'), claim('2'), 'spared'],
     [VOLUME]: [volume('1'), '', 'spared'],
     [`${VOLUME}2`]: [volume('3', 'Retain'), '', 'create'],
+  },
+  'the disk of a terminating volume whose claim is gone': {
+    [VOLUME]: [volume('1', 'Delete', 'n', MARK), volume('1', 'Retain', 'n', MARK), 'spared'],
+    [`${VOLUME}2`]: [volume('2', 'Delete', 'n', MARK), '', 'spared'],
   },
   'nothing whose owner comes back or exists': {
     [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1'), 'replace'],
@@ -204,10 +236,11 @@ describe('a plan', { concurrency: 4 }, () => {
 
   it('warns a user who may not read what an object owns', async (t) => {
     const own = await startStore(t, { flags: ['--bcrypt-cost=4'] });
-    await own.put({
+    const small = await own.put({
       '/r/namespaces/n': object('Namespace-1'),
-      [`/r/${SET}`]: object('StatefulSet-1'),
+      [`/r/${SET}`]: object('StatefulSet-1', {}, SHRINKING),
     });
+    await own.put({ [`/r/${SET}`]: object('StatefulSet-1') });
     for (const line of [
       'user add root:r',
       'user add u:u',
@@ -218,10 +251,10 @@ describe('a plan', { concurrency: 4 }, () => {
       await own.kvorum(line);
     for (const resource of ['statefulsets', 'namespaces']) {
       await own.kvorum(`--user=root:r role grant-permission u readwrite /r/${resource}/ --prefix`);
-      const output = await own.kvorum(
-        '--user=u:u undo --prefix=/r/statefulsets/ --rev=1 --delete-newer',
-      );
-      assert.match(output, /warning: this user may not read all objects/);
+      for (const flags of ['--rev=1 --delete-newer', `--rev=${small}`]) {
+        const output = await own.kvorum(`--user=u:u undo --prefix=/r/statefulsets/ ${flags}`);
+        assert.match(output, /warning: this user may not read all objects/);
+      }
     }
   });
 
