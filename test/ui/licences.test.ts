@@ -8,6 +8,6 @@ const textOf = (...path: string[]) => readFileSync(join(repositoryRoot, ...path)
 
 test("the web UI's script has the licences of the packages in it", () => {
   const script = textOf('dist', 'page', 'page.js');
-  for (const name of ['diff', 'pako', 'preact'])
+  for (const name of ['cborg', 'diff', 'pako', 'preact', 'uplot'])
     assert.ok(script.includes(textOf('node_modules', name, 'LICENSE')), name);
 });

@@ -13,13 +13,15 @@ const INNER_FINALIZERS = ['foregroundDeletion', 'orphan', 'batch.kubernetes.io/j
 const STORAGE_KEY = /\/persistentvolume(?:s|claims\/[^/]+)\/[^/]+$/;
 const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
 
+type Namespaced = Pick<Address, 'resource' | 'namespace'>;
+
 export const isStorage = (key: Buffer, object: StoredObject): boolean =>
   object === 'opaque'
     ? STORAGE_KEY.test(key.toString('latin1'))
     : /^PersistentVolume(?:Claim)?$/.test(object?.kind ?? '');
 
 /** StatefulSets and custom resources: the guess where encryption hides the owners of claims. */
-export const mayOwnClaims = ({ resource }: Address): boolean =>
+export const mayOwnClaims = ({ resource }: Namespaced): boolean =>
   resource === 'statefulsets/' || (resource.includes('.') && resource !== DEFINITIONS);
 
 /** The StatefulSets whose claim this may be: `my-db` and `db` for `data-my-db-0`. */
@@ -52,9 +54,7 @@ type PresentPair = StoredPair & { readonly createRevision: number };
 /** The objects that exist now, in one namespace or, for '', everywhere. Events may be missing. */
 export type ReadObjects = (registry: string, namespace: string) => AsyncIterable<PresentPair>;
 
-interface Found {
-  readonly resource: string;
-  readonly namespace: string;
+interface Found extends Namespaced {
   readonly owners: readonly Owner[];
   readonly isBeingDeleted: boolean;
 }
@@ -84,8 +84,7 @@ export class Dependents {
     const { registry, resource, namespace } = address;
     if (resource === 'events/') return false;
     await this.#read(registry, namespace);
-    if (mayOwnClaims(address) && this.#namespacesWithOpaqueClaims.has(namespace)) return true;
-    return this.#needed.has(idOf(address, object));
+    return this.#mayOwnOpaqueClaim(address) || this.#needed.has(idOf(address, object));
   }
 
   /** Whether it is the namespace or CustomResourceDefinition of such an object. */
@@ -145,11 +144,21 @@ export class Dependents {
     for (const id of this.#needed) {
       const found = this.#objects.get(id);
       if (found === undefined) continue;
-      const { owners, resource, namespace } = found;
-      const [group, plural] = resource.split('/');
-      this.#containers.add(`namespaces/${namespace}`).add(`${DEFINITIONS}${plural}.${group}`);
+      const { owners, namespace } = found;
+      this.#addContainers(found);
       for (const each of owners.flatMap((owner) => idsOf(owner, namespace))) this.#needed.add(each);
     }
+    for (const found of this.#objects.values())
+      if (this.#mayOwnOpaqueClaim(found)) this.#addContainers(found);
+  }
+
+  #mayOwnOpaqueClaim(object: Namespaced): boolean {
+    return mayOwnClaims(object) && this.#namespacesWithOpaqueClaims.has(object.namespace);
+  }
+
+  #addContainers({ resource, namespace }: Namespaced): void {
+    const [group, plural] = resource.split('/');
+    this.#containers.add(`namespaces/${namespace}`).add(`${DEFINITIONS}${plural}.${group}`);
   }
 
   #add(registry: string, pair: PresentPair): void {
@@ -169,6 +178,8 @@ export class Dependents {
     if (resource === 'namespaces/' && isBeingDeleted) this.#terminatingNamespaces.add(name);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;
     this.#needed.add(id);
+    // A copy with the same UID may take its place in `#objects`.
+    this.#addContainers(address);
     if (object === 'opaque' && namespace !== '') this.#namespacesWithOpaqueClaims.add(namespace);
   }
 }

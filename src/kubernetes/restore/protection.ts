@@ -165,8 +165,9 @@ export class Protection {
     const isMarked = readable(wanted)?.isBeingDeleted === true;
     if (isMarked && address.resource === 'namespaces/') this.#markedNamespaces.add(address.name);
     if (wanted === undefined || (isDeleted(write) && !isVolume(write))) return false;
-    // A terminating object does not count as an owner.
-    const id = isMarked ? idOf(address, wanted) : this.#remember(this.#written, address, write);
+    // A terminating object does not count as an owner. Nor does a rescued claim, which may be marked again.
+    const mayGo = isMarked || (isStorage(key, current) && readable(current)?.isBeingDeleted);
+    const id = mayGo ? idOf(address, wanted) : this.#remember(this.#written, address, write);
     const ownersNow = new Set(readable(current)?.owners.map((owner) => owner.id));
     const owners = readable(wanted)?.owners.filter((owner) => !ownersNow.has(owner.id)) ?? [];
     const mayHideOwners =

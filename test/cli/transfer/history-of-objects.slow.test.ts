@@ -106,7 +106,7 @@ test('a marked claim does not come back before its owner', async () => {
 
   const [{ row = '', lines = [] } = {}] = await rowsOf('/owned/namespaces/');
   assert.equal(lines.length, 1);
-  const [, flag = ''] = /unless the last line has (--rev=\d+)/.exec(row) ?? [];
+  const [, flag = ''] = /give the last line (--rev=\d+), or an earlier/.exec(row) ?? [];
   await store.kvorum(`${lines[0]?.replace(/--rev=\d+/, flag)} --yes`);
   assert.deepEqual(await store.content('/owned/'), good);
 });

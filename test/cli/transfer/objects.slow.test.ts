@@ -102,6 +102,17 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
     [CLAIM]: ['', claim('1', ownedBy('Cart-1')), 'spared'],
   },
+  'the definition of what may own an encrypted claim': {
+    'a.io/carts/n/a': ['', encrypted('1'), 'spared'],
+    'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
+    [CLAIM]: ['', encrypted('2'), 'spared'],
+  },
+  'the namespace of a claim that has a copy with its UID': {
+    'clusterroles/a': ['', object('ClusterRole-1'), 'delete'],
+    'namespaces/m': ['', object('Namespace-2'), 'spared'],
+    'persistentvolumeclaims/m/a': ['', claim('1'), 'spared'],
+    [CLAIM]: [claim('1'), claim('1'), 'same'],
+  },
   'a claim from the return of its namespace with a mark': {
     'namespaces/m': [object('Namespace-2', MARK), '', 'spared'],
     'persistentvolumeclaims/m/a': [claim('1'), claim('1'), 'same'],
@@ -117,6 +128,12 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [`${VOLUME}2`]: [volume('2', 'Delete', 'now'), volume('2', 'Retain', 'now'), 'spared'],
     [`${VOLUME}3`]: [volume('3', 'Delete', 'then'), '', 'spared'],
     [`${VOLUME}4`]: [volume('4'), volume('4', 'Retain'), 'spared'],
+    [`${CLAIM}5`]: [
+      claim('5', ownedBy('Pod-1')),
+      claim('5', { ...MARK, ...ownedBy('Pod-1') }),
+      'replace',
+    ],
+    [`${VOLUME}5`]: [volume('5'), volume('5', 'Retain'), 'spared'],
   },
   'what would belong to an old object that stays away': {
     'configmaps/n/a': [object('ConfigMap-1', ownedBy('Secret-1')), '', 'spared'],

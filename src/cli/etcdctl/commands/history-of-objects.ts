@@ -42,10 +42,13 @@ const lineOf = (key: Buffer, { moment, end }: ObjectDeletion, revision: number):
   `${shellBytes(key)} ${undoFlags(moment, Math.max(end, revision))}`;
 
 /** A line of its own would restore the object before its owner, and the garbage collector would mark it again. */
-const ownedNote = (moment: ObjectDeletion['moment']): string =>
-  typeof moment === 'number'
-    ? `it has an owner, and comes back with its deletionTimestamp unless the last line has --rev=${moment}, which also takes back the writes in between`
-    : 'it has an owner, and comes back with its deletionTimestamp';
+function ownedNote({ moment, note }: ObjectDeletion): string {
+  const advice =
+    typeof moment === 'number'
+      ? `to keep it, give the last line --rev=${moment}, or an earlier one if its owner was gone by then. That also takes back the writes in between`
+      : note;
+  return `it has an owner, and comes back with its deletionTimestamp; ${advice}`;
+}
 
 /** Must be asked about the rows from the newest to the oldest. */
 export class TerminatingObjects {
@@ -117,8 +120,8 @@ export class TerminatingObjects {
         const deletion = await this.#deletionInGroup(key, start);
         if (deletion === undefined) continue;
         if (notes.length === MAX_ROW_OBJECTS) return false;
-        const { hasOwner, moment, note } = deletion;
-        notes.push(`${showKey(key)}: ${hasOwner ? ownedNote(moment) : note}`);
+        const { hasOwner, note } = deletion;
+        notes.push(`${showKey(key)}: ${hasOwner ? ownedNote(deletion) : note}`);
         if (!hasOwner) lines.push(lineOf(key, deletion, end));
       }
       return true;
