@@ -69,6 +69,8 @@ export class Dependents {
   /** The paths of their namespaces and CustomResourceDefinitions. */
   readonly #containers = new Set<string>();
   readonly #namespacesWithOpaqueClaims = new Set<string>();
+  /** One for each resource and namespace with objects that may own claims. */
+  readonly #possibleOwners = new Map<string, Namespaced>();
   /** The numbers of pods such as `db-0`, by `namespace/db`. */
   readonly #ordinals = new Map<string, Set<number>>();
   /** The revision at which the newest claim for such a pod was created, by `namespace/db-0`. */
@@ -148,8 +150,8 @@ export class Dependents {
       this.#addContainers(found);
       for (const each of owners.flatMap((owner) => idsOf(owner, namespace))) this.#needed.add(each);
     }
-    for (const found of this.#objects.values())
-      if (this.#mayOwnOpaqueClaim(found)) this.#addContainers(found);
+    for (const each of this.#possibleOwners.values())
+      if (this.#mayOwnOpaqueClaim(each)) this.#addContainers(each);
   }
 
   #mayOwnOpaqueClaim(object: Namespaced): boolean {
@@ -173,7 +175,9 @@ export class Dependents {
       idOf(address, object),
       { resource, namespace, owners, isBeingDeleted },
     ] as const);
-    this.#objects.set(id, found);
+    // A copy with the same UID must not hide that an object is terminating.
+    if (this.#objects.get(id)?.isBeingDeleted !== true) this.#objects.set(id, found);
+    if (mayOwnClaims(address)) this.#possibleOwners.set(resource + namespace, found);
     this.#addName(address, pair.createRevision);
     if (resource === 'namespaces/' && isBeingDeleted) this.#terminatingNamespaces.add(name);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;

@@ -104,6 +104,7 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
   },
   'the definition of what may own an encrypted claim': {
     'a.io/carts/n/a': ['', encrypted('1'), 'spared'],
+    'a.io/cartusers/n/a': ['', encrypted('1'), 'spared'],
     'apiextensions.k8s.io/customresourcedefinitions/carts.a.io': ['', object('D-1'), 'spared'],
     [CLAIM]: ['', encrypted('2'), 'spared'],
   },
@@ -112,6 +113,12 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     'namespaces/m': ['', object('Namespace-2'), 'spared'],
     'persistentvolumeclaims/m/a': ['', claim('1'), 'spared'],
     [CLAIM]: [claim('1'), claim('1'), 'same'],
+  },
+  'the retained volume of a terminating claim that has a copy with its UID': {
+    'clusterroles/a': [object('ClusterRole-1'), object('ClusterRole-2'), 'replace'],
+    'persistentvolumeclaims/m/a': [claim('1'), claim('1', MARK), 'replace'],
+    [CLAIM]: [claim('1'), claim('1'), 'same'],
+    [VOLUME]: [volume('1', 'Delete', 'm'), volume('1', 'Retain', 'm'), 'spared'],
   },
   'a claim from the return of its namespace with a mark': {
     'namespaces/m': [object('Namespace-2', MARK), '', 'spared'],

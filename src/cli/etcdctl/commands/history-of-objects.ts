@@ -46,7 +46,7 @@ function ownedNote({ moment, note }: ObjectDeletion): string {
   const advice =
     typeof moment === 'number'
       ? `to keep it, give the last line --rev=${moment}, or an earlier one if its owner was gone by then. That also takes back the writes in between`
-      : note;
+      : `to keep it, go back to ${moment.toISOString()}: ${note}`;
   return `it has an owner, and comes back with its deletionTimestamp; ${advice}`;
 }
 
