@@ -63,14 +63,14 @@ interface Found extends Namespaced {
 export class Dependents {
   readonly #readObjects: ReadObjects;
   readonly #readScopes = new Set<string>();
-  readonly #objects = new Map<string, Found>();
+  /** By id. A copy shares the UID of its original, and encrypted objects may share an alias. */
+  readonly #objects = new Map<string, Found[]>();
+  #count = 0;
   /** The ids of storage and of objects with finalizers, and those of their owners at any distance. */
   readonly #needed = new Set<string>();
   /** The paths of their namespaces and CustomResourceDefinitions. */
   readonly #containers = new Set<string>();
   readonly #namespacesWithOpaqueClaims = new Set<string>();
-  /** One for each resource and namespace with objects that may own claims. */
-  readonly #possibleOwners = new Map<string, Namespaced>();
   /** The numbers of pods such as `db-0`, by `namespace/db`. */
   readonly #ordinals = new Map<string, Set<number>>();
   /** The revision at which the newest claim for such a pod was created, by `namespace/db-0`. */
@@ -100,8 +100,8 @@ export class Dependents {
   async has(owner: Owner, { registry, namespace }: Address): Promise<boolean> {
     for (const scope of [owner.namespace ?? namespace, '']) {
       await this.#read(registry, scope);
-      const found = this.#objects.get(owner.id);
-      if (found !== undefined) return !found.isBeingDeleted;
+      const found = this.#objects.get(owner.id)?.filter((each) => each.namespace === scope) ?? [];
+      if (found.length > 0) return found.every((each) => !each.isBeingDeleted);
     }
     return false;
   }
@@ -144,14 +144,14 @@ export class Dependents {
     for await (const pair of this.#readObjects(registry, scope)) this.#add(registry, pair);
     // The loop also visits what it adds.
     for (const id of this.#needed) {
-      const found = this.#objects.get(id);
-      if (found === undefined) continue;
-      const { owners, namespace } = found;
-      this.#addContainers(found);
-      for (const each of owners.flatMap((owner) => idsOf(owner, namespace))) this.#needed.add(each);
+      for (const found of this.#objects.get(id) ?? []) {
+        this.#addContainers(found);
+        for (const owner of found.owners)
+          for (const each of idsOf(owner, found.namespace)) this.#needed.add(each);
+      }
     }
-    for (const each of this.#possibleOwners.values())
-      if (this.#mayOwnOpaqueClaim(each)) this.#addContainers(each);
+    for (const all of this.#objects.values())
+      for (const found of all) if (this.#mayOwnOpaqueClaim(found)) this.#addContainers(found);
   }
 
   #mayOwnOpaqueClaim(object: Namespaced): boolean {
@@ -166,7 +166,7 @@ export class Dependents {
   #add(registry: string, pair: PresentPair): void {
     const [address, object] = [addressOf(registry, pair.key.toString('latin1')), objectOf(pair)];
     if (address === undefined || object === undefined) return;
-    if (this.#objects.size >= MAX_OBJECTS)
+    if (this.#count++ >= MAX_OBJECTS)
       throw new Error('the cluster has too many objects to check their owners: take one namespace');
     const { resource, namespace, name } = address;
     const { owners = [], isBeingDeleted = false } = readable(object) ?? {};
@@ -175,15 +175,13 @@ export class Dependents {
       idOf(address, object),
       { resource, namespace, owners, isBeingDeleted },
     ] as const);
-    // A copy with the same UID must not hide that an object is terminating.
-    if (this.#objects.get(id)?.isBeingDeleted !== true) this.#objects.set(id, found);
-    if (mayOwnClaims(address)) this.#possibleOwners.set(resource + namespace, found);
+    const others = this.#objects.get(id);
+    if (others === undefined) this.#objects.set(id, [found]);
+    else others.push(found);
     this.#addName(address, pair.createRevision);
     if (resource === 'namespaces/' && isBeingDeleted) this.#terminatingNamespaces.add(name);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;
     this.#needed.add(id);
-    // A copy with the same UID may take its place in `#objects`.
-    this.#addContainers(address);
     if (object === 'opaque' && namespace !== '') this.#namespacesWithOpaqueClaims.add(namespace);
   }
 }

@@ -120,6 +120,14 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [CLAIM]: [claim('1'), claim('1'), 'same'],
     [VOLUME]: [volume('1', 'Delete', 'm'), volume('1', 'Retain', 'm'), 'spared'],
   },
+  'the owner of a claim, but not its volume, beside copies with its UID': {
+    'clusterroles/a': [object('ClusterRole-1'), object('ClusterRole-2'), 'replace'],
+    'persistentvolumeclaims/m/a': [claim('1', MARK), claim('1', MARK), 'same'],
+    [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1', ownedBy('StatefulSet-1')), 'same'],
+    'persistentvolumeclaims/o/a': [claim('1'), claim('1'), 'same'],
+    [SET]: ['', object('StatefulSet-1'), 'spared'],
+    [VOLUME]: [volume('1'), '', 'create'],
+  },
   'a claim from the return of its namespace with a mark': {
     'namespaces/m': [object('Namespace-2', MARK), '', 'spared'],
     'persistentvolumeclaims/m/a': [claim('1'), claim('1'), 'same'],
