@@ -168,6 +168,8 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1'), 'replace'],
     [`${CLAIM}2`]: [claim('2'), claim('2'), 'same'],
     [VOLUME]: [volume('2'), volume('2', 'Retain'), 'replace'],
+    [`${VOLUME}2`]: [volume('3', 'Retain', 'n', ownedBy('ConfigMap-1')), '', 'create'],
+    'configmaps/n/a': [object('ConfigMap-1'), object('ConfigMap-1'), 'same'],
     [SET]: [object('StatefulSet-1'), '', 'create'],
   },
   'a claim whose old owner would lack its own': {
@@ -260,6 +262,14 @@ describe('a plan', { concurrency: 4 }, () => {
         assert.equal(Number(line.exec(output)?.[1] ?? 0), written, output);
     });
   }
+
+  it('reads no other namespace for a claim that its own one owns', async () => {
+    const owned = claim('1', ownedBy('Namespace-1'));
+    const { undo } = await change({ [CLAIM]: owned }, { [CLAIM]: claim('1') });
+    const { stdout, stderr } = await store.run(undo);
+    assert.match(stdout, /1 key to replace/);
+    assert.doesNotMatch(stderr, /Reading all objects/);
+  });
 
   it('warns before it recreates an encrypted volume', async () => {
     const { undo } = await change({ [VOLUME]: encrypted('1') }, {});
