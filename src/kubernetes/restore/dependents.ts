@@ -99,7 +99,8 @@ export class Dependents {
   /** Whether an owner of the object at `address` is known to exist, and is not being deleted. */
   async has(owner: Owner, { registry, namespace }: Address): Promise<boolean> {
     const home = owner.namespace ?? namespace;
-    const mayOwn = (each: Found): boolean => home === '' || [home, ''].includes(each.namespace);
+    const isAnywhere = owner.namespace === undefined && namespace === '';
+    const mayOwn = (each: Found): boolean => isAnywhere || [home, ''].includes(each.namespace);
     for (const scope of [home, '']) {
       await this.#read(registry, scope);
       const found = this.#objects.get(owner.id)?.filter(mayOwn) ?? [];
@@ -142,8 +143,8 @@ export class Dependents {
     const scopes = this.#readScopes;
     if (scopes.has(registry) || scopes.has(registry + namespace)) return;
     const scope = scopes.size < MAX_SINGLE_NAMESPACES ? namespace : '';
-    for await (const pair of this.#readObjects(registry, scope)) this.#add(registry, pair);
     scopes.add(registry + scope);
+    for await (const pair of this.#readObjects(registry, scope)) this.#add(registry, pair);
     // The loop also visits what it adds.
     for (const id of this.#needed) {
       for (const found of this.#objects.get(id) ?? []) {
@@ -168,9 +169,8 @@ export class Dependents {
   #add(registry: string, pair: PresentPair): void {
     const [address, object] = [addressOf(registry, pair.key.toString('latin1')), objectOf(pair)];
     if (address === undefined || object === undefined) return;
-    // A pass over the cluster meets again the namespaces that were read singly.
-    if (this.#readScopes.has(registry + address.namespace)) return;
-    if (this.#count++ >= MAX_OBJECTS)
+    // A pass over the cluster adds again the namespaces that were read singly.
+    if (this.#objects.size >= MAX_OBJECTS || this.#count++ >= 2 * MAX_OBJECTS)
       throw new Error('the cluster has too many objects to check their owners: take one namespace');
     const { resource, namespace, name } = address;
     const { owners = [], isBeingDeleted = false } = readable(object) ?? {};

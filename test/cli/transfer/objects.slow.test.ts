@@ -164,6 +164,19 @@ const SCENES: Record<string, Record<string, [string, string, string]>> = {
     [VOLUME]: [volume('1', 'Delete', 'n', MARK), volume('1', 'Retain', 'n', MARK), 'spared'],
     [`${VOLUME}2`]: [volume('2', 'Delete', 'n', MARK), '', 'spared'],
   },
+  'a volume that names its claim without a namespace': {
+    [CLAIM]: [claim('1'), claim('1'), 'same'],
+    [VOLUME]: [volume('1', 'Delete', ''), '', 'spared'],
+  },
+  'the owner of an object whose key is deeper than its namespace is read': {
+    'configmaps/n/a': [object('ConfigMap-1'), object('ConfigMap-2'), 'replace'],
+    'clusterroles/a': ['', object('ClusterRole-1'), 'spared'],
+    'a.io/a.io/carts/n/a': [
+      '',
+      object('Cart-1', { ...FINALIZER, ...ownedBy('ClusterRole-1') }),
+      'spared',
+    ],
+  },
   'nothing whose owner comes back or exists': {
     [CLAIM]: [claim('1', ownedBy('StatefulSet-1')), claim('1'), 'replace'],
     [`${CLAIM}2`]: [claim('2'), claim('2'), 'same'],
