@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { Election } from '../../src/proto/generated/v3electionpb.js';
+import { Lock, LockRequest } from '../../src/proto/generated/v3lockpb.js';
 import { type Message, MessageType, RawNode } from '../../src/raft/index.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { LeaseForwarding } from '../../src/server/leases/lease-forwarding.js';
@@ -211,6 +213,63 @@ trap(
     assert.deepEqual(await outcome(), { longestMs: Infinity, applied: [0] });
   },
 );
+
+// Its client may have taken the lock again at another member, and would lose it without noticing.
+for (const method of ['Unlock', 'Resign'] as const) {
+  test(`${method} is not repeated after its client has given up`, async () => {
+    const { cluster, leader, follower, third, at, cutOff } = await start();
+    const key = Buffer.from('lock/7');
+    const { header } = await cluster.settle(at(follower).call(KV.methods.put, { key }));
+    cutOff(leader);
+    const hasty = { timeoutMs: 500 };
+    const release: Promise<unknown> =
+      method === 'Unlock'
+        ? at(follower).call(Lock.methods.unlock, { key }, hasty)
+        : at(follower).call(
+            Election.methods.resign,
+            { leader: { key, rev: header?.revision ?? 0 } },
+            hasty,
+          );
+    await assert.rejects(cluster.settle(release), /deadline/);
+    await cluster.run(4000);
+    assert.equal((await cluster.settle(at(third).call(KV.methods.range, { key }))).count, 1);
+  });
+}
+
+test('Lock is not repeated after its client has given up', async () => {
+  const { cluster, leader, follower, third, at, cutOff } = await start();
+  await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
+  const { revision } = serverOf(follower).store;
+  cutOff(leader);
+  const call = at(follower).open(Lock.methods.lock.path, { take() {}, ended() {} });
+  call?.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
+  await cluster.run(500);
+  assert.equal(serverOf(follower).raft.proposals.waitingCount, 1);
+  call?.cancel();
+  await cluster.run(4000);
+  assert.deepEqual(
+    [serverOf(third).leaderId !== 0n, serverOf(third).store.revision],
+    [true, revision],
+  );
+});
+
+test('a Lock that waits is taken back when its client gives up, also under a new leader', async () => {
+  const { cluster, leader, follower, third, at, cutOff } = await start();
+  await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
+  await cluster.settle(at(follower).call(KV.methods.put, { key: Buffer.from('lock/holder') }));
+  const count = async (): Promise<number> => {
+    const range = { key: Buffer.from('lock/'), rangeEnd: Buffer.from('lock0') };
+    return (await cluster.settle(at(third).call(KV.methods.range, range))).count;
+  };
+  const call = at(follower).open(Lock.methods.lock.path, { take() {}, ended() {} });
+  call?.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
+  await cluster.run(100);
+  assert.equal(await count(), 2);
+  cutOff(leader);
+  call?.cancel();
+  await cluster.run(4000);
+  assert.equal(await count(), 1);
+});
 
 trap(
   'a write that arrives within a snapshot is not repeated',

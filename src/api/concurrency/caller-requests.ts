@@ -11,13 +11,14 @@ import { type Requester, RequestKind } from '../../proto/internal-request.js';
 import type { Init } from '../../proto/wire.js';
 import {
   type ApplyResult,
+  type ClientCall,
   type KvorumServer,
   leaseGrantCost,
   type ProposalCallback,
   type TxnResult,
   txnCost,
 } from '../../server/index.js';
-import type { CallContext, Responder } from '../../transport/index.js';
+import type { CallContext } from '../../transport/index.js';
 import { checkDeleteRangeRequest, checkTxnRequest } from '../kv/kv-validation.js';
 import type { LeaseLimit } from '../limits/replicated.js';
 import type { Line } from './line.js';
@@ -31,6 +32,11 @@ export interface ExpectedKey {
   readonly createRevision: number;
 }
 
+interface Sender {
+  readonly requester: Requester;
+  readonly call?: ClientCall | undefined;
+}
+
 /**
  * The reads and writes of Lock and Election for one caller, with the caller's permissions. etcd uses an
  * internal client here, which recognises errors only by their text, so callers receive them with the code
@@ -39,16 +45,17 @@ export interface ExpectedKey {
 export class CallerRequests {
   readonly #server: KvorumServer;
   readonly #caller: Requester;
-  readonly #responder: Responder | undefined;
+  readonly #call: ClientCall | undefined;
 
   /**
-   * With `responder`, a write is not repeated after its client has given up.
+   * Writes need `call`. One that was lost with a leader is not repeated after that call is over: the client may have
+   * taken or released the lock at another member since.
    * @throws RpcError if the call's token is not valid
    */
-  constructor(server: KvorumServer, call: CallContext, responder?: Responder) {
-    this.#responder = responder;
+  constructor(server: KvorumServer, context: CallContext, call?: ClientCall) {
+    this.#call = call;
     this.#server = server;
-    this.#caller = withInnerErrors(() => server.callers.of(call));
+    this.#caller = withInnerErrors(() => server.callers.of(context));
   }
 
   /**
@@ -62,23 +69,27 @@ export class CallerRequests {
       : { userName, authRevision: this.#server.auth.revision };
   }
 
+  get #sender(): Sender {
+    return { requester: this.#requester, call: this.#call };
+  }
+
   /** Runs `then` if the key is as expected, otherwise `otherwise`. */
   txn(
     expected: ExpectedKey,
     then: Init<RequestOp>[],
     otherwise: Init<RequestOp>[] = [],
   ): Promise<TxnResult> {
-    return this.#txn(expected, then, otherwise, this.#requester);
+    return this.#txn(expected, then, otherwise, this.#sender);
   }
 
   /**
    * Deletes a key that was written for the caller. This works even if the caller has lost all permissions
-   * since.
+   * since, or has given up.
    */
   async takeBack(written: ExpectedKey): Promise<void> {
     const { key } = written;
     const { ownRequester } = this.#server.auth;
-    await this.#txn(written, [{ requestDeleteRange: { key } }], [], ownRequester);
+    await this.#txn(written, [{ requestDeleteRange: { key } }], [], { requester: ownRequester });
   }
 
   /** Deletes a key and returns the revision after that. */
@@ -121,8 +132,9 @@ export class CallerRequests {
     { key, createRevision }: ExpectedKey,
     success: Init<RequestOp>[],
     failure: Init<RequestOp>[],
-    requester: Requester,
+    sender: Sender,
   ): Promise<TxnResult> {
+    const { requester } = sender;
     const compare = [
       { result: CompareResult.EQUAL, target: CompareTarget.CREATE, key, createRevision },
     ];
@@ -138,7 +150,7 @@ export class CallerRequests {
     await this.#makeRoom(txnCost(request), () => {
       this.#server.access.checkTxn(requester, request);
     });
-    const result = await this.#propose(RequestKind.txn, body, requester);
+    const result = await this.#propose(RequestKind.txn, body, sender);
     if (result.kind !== 'txn') throw new Error(`a transaction gave a result of ${result.kind}`);
     return result;
   }
@@ -165,14 +177,14 @@ export class CallerRequests {
   #propose(
     kind: RequestKind,
     body: Buffer,
-    requester: Requester = this.#requester,
+    { requester, call }: Sender = this.#sender,
   ): Promise<ApplyResult> {
     return new Promise((resolve, reject) => {
       const applied: ProposalCallback = (error, result) => {
         if (result !== undefined) resolve(result);
         else reject(innerError(error ?? new Error('a request was applied without a result')));
       };
-      this.#server.propose(kind, body, requester, applied, this.#responder);
+      this.#server.propose(kind, body, requester, applied, call);
     });
   }
 }

@@ -85,7 +85,11 @@ export class Candidates {
     const sizeBytes = request.name.length + request.value.length;
     const end = withInnerErrors(() => waitingCalls.take(caller.client?.address ?? '', sizeBytes));
     try {
-      const requests = new CallerRequests(this.#server, caller);
+      const requests = new CallerRequests(this.#server, caller, {
+        get isOver() {
+          return caller.isGone;
+        },
+      });
       const lease = await requests.leaseOrNew(request.lease, leases);
       const line = new Line(this.#server.store, request.name);
       return await this.#sharing(line.keyOf(lease), async (shared) => {

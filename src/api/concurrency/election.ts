@@ -59,9 +59,9 @@ export function electionMethods(
       accessLevel: 'byKey',
       open: (call) => new ObserveCall(server, headers, watches, call),
     },
-    asyncUnary(resign.path, async (bytes, call) => {
+    asyncUnary(resign.path, async (bytes, call, responder) => {
       const { key, rev } = given(ResignRequest.decode(bytes).leader);
-      const requests = new CallerRequests(server, call);
+      const requests = new CallerRequests(server, call, responder);
       const resigned = { requestDeleteRange: { key } };
       const { revision } = await requests.txn({ key, createRevision: rev }, [resigned]);
       return ResignResponse.encode({ header: headers.message(revision) });

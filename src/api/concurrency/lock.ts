@@ -27,9 +27,9 @@ export function lockMethods(
       const { candidate, revision } = await candidates.compete(request, caller);
       return LockResponse.encode({ header: headers.message(revision), key: candidate.key });
     }),
-    asyncUnary(unlock.path, async (bytes, call) => {
+    asyncUnary(unlock.path, async (bytes, call, responder) => {
       const { key } = UnlockRequest.decode(bytes);
-      const revision = await new CallerRequests(server, call).delete(key);
+      const revision = await new CallerRequests(server, call, responder).delete(key);
       return UnlockResponse.encode({ header: headers.message(revision) });
     }),
   ];
