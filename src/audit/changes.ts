@@ -83,7 +83,7 @@ export function quoted(text: string): string {
 }
 
 /** A lease id as `etcdctl lease list` shows it. */
-export function leaseText(id: bigint): string {
+function leaseText(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
 

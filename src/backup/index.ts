@@ -60,7 +60,7 @@ export {
   planRestore,
   type RestorePlan,
 } from './restore-plan.js';
-export { readSegment, type Segment } from './segment.js';
+export { readSegment } from './segment.js';
 export type { BackupSource, Provenance, StoreHash, StoreImage } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';

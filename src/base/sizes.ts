@@ -1,4 +1,4 @@
-const FACTORS: Readonly<Record<string, number>> = {
+export const UNIT_BYTES: Readonly<Record<string, number>> = {
   '': 1,
   k: 1e3,
   m: 1e6,
@@ -19,7 +19,7 @@ export const SIZE_EXAMPLES = 'A size is a number of bytes, or has a unit: 500M, 
  */
 export function parseSizeWithUnit(text: string): number | undefined {
   const [, digits, unit = '', b] = /^(\d+(?:\.\d+)?) ?([kmgt]i?)?(b)?$/i.exec(text) ?? [];
-  const factor = FACTORS[unit.toLowerCase()];
+  const factor = UNIT_BYTES[unit.toLowerCase()];
   if (digits === undefined || factor === undefined || (unit === '' && b === undefined)) return;
   const sizeBytes = Math.round(Number(digits) * factor);
   // For many flags 0 means "the default", so a fraction of a byte must not be rounded to 0.

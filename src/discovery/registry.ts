@@ -45,7 +45,7 @@ export interface RegistryDependencies {
 }
 
 /** The cluster registered under a token cannot be joined; the texts are etcd's. */
-export class RegistryError extends Error {
+class RegistryError extends Error {
   override readonly name = 'RegistryError';
 }
 

@@ -63,7 +63,7 @@ export interface LeaseCounts {
 }
 
 /** The key of a lease in its bucket. */
-export function leaseRecordKey(id: bigint): Buffer {
+function leaseRecordKey(id: bigint): Buffer {
   const key = Buffer.allocUnsafe(8);
   key.writeBigUInt64BE(BigInt.asUintN(64, id));
   return key;

@@ -148,7 +148,7 @@ function microsecondClock(): () => number {
 }
 
 /** Converts a JSON line to zap's console format: tab-separated, with the fields as one JSON object. */
-export function toConsoleLine(jsonLine: string): string {
+function toConsoleLine(jsonLine: string): string {
   const { level, ts, caller, msg, ...fields } = JSON.parse(jsonLine) as Record<string, unknown>;
   const columns = [ts, level, caller, msg];
   if (Object.keys(fields).length > 0) columns.push(JSON.stringify(fields));

@@ -36,7 +36,7 @@ export const SIZE_KEY = Buffer.from('kvorumSize');
 /** In the bucket `cluster`: a `Timeline` as JSON, with the `restoredRevision` at that time. */
 export const TIMELINE_KEY = Buffer.from('kvorumTimeline');
 /** The default of --max-learners. */
-export const DEFAULT_MAX_LEARNERS = 1;
+const DEFAULT_MAX_LEARNERS = 1;
 /** The stored value for the id of a removed member, which can never be used again. */
 const REMOVED_MARK = Buffer.from('removed');
 /** etcd names a member's fields differently in each line. */

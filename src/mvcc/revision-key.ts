@@ -11,8 +11,8 @@ const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const TWO_32 = 4294967296;
 
-export const NO_TOMBSTONE = 0;
-export const TOMBSTONE = 1;
+const NO_TOMBSTONE = 0;
+const TOMBSTONE = 1;
 
 /** The code of a change. */
 export function revisionCode(sub: number, tombstone: boolean): number {

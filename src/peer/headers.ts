@@ -12,8 +12,8 @@ const LOWEST_VERSION: SemanticVersion = { major: 3, minor: 0 };
 const FALLBACK_VERSION = '2.0.0';
 
 /** The bodies of responses with status 412. */
-export const INCOMPATIBLE_VERSION = 'incompatible version';
-export const CLUSTER_ID_MISMATCH = 'cluster ID mismatch';
+const INCOMPATIBLE_VERSION = 'incompatible version';
+const CLUSTER_ID_MISMATCH = 'cluster ID mismatch';
 
 /** The headers with which this member identifies itself to others. */
 export function introduction(

@@ -4,29 +4,14 @@
  */
 export {
   ClusterQueries,
-  type ClusterQueriesDependencies,
-  type ClusterQueriesOptions,
   type ListedCluster,
   type ListedMember,
   type MemberHash,
   type MemberRequest,
-  type MemberVersions,
   parseMembers,
 } from './cluster-queries.js';
-export {
-  type ConnectorRequest,
-  NodePeerConnector,
-  type PeerConnector,
-  type PeerTls,
-  type PeerTlsOptions,
-} from './connector.js';
-export {
-  FrameTooLargeError,
-  FrameTruncatedError,
-  PeerProtocolError,
-  PeerRequestError,
-  PeerUrlError,
-} from './errors.js';
+export { NodePeerConnector, type PeerTls } from './connector.js';
+export { PeerRequestError, PeerUrlError } from './errors.js';
 export { type Call, callOf, parseId } from './headers.js';
 export {
   encodeFacts,
@@ -62,7 +47,6 @@ export {
   type CommittedEntry,
   encodeStanding,
   questionOf,
-  type RunningReport,
   type Standing,
   type StandingQuestion,
 } from './standing.js';

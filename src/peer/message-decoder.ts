@@ -40,7 +40,7 @@ const LIMITS: ReadLimits = {
 };
 
 /** Reads the entry in `[reader.position, reader.end)`. Its data is a view of the reader's bytes. */
-export function readEntry(reader: ProtoReader): Entry {
+function readEntry(reader: ProtoReader): Entry {
   let type = 0;
   let term = 0;
   let index = 0;

@@ -2,6 +2,7 @@
  * Log entries in the format that etcd used before 3.5 for member names and the cluster version: a request to
  * the old v2 store, etcdserverpb.Request, without the later envelope.
  */
+import { encodeVarint64 } from '../base/varint.js';
 import { ProtoReader, WIRE_BYTES, WIRE_VARINT, WireError } from './wire.js';
 
 export interface LegacyRequest {
@@ -72,7 +73,7 @@ export function encodeLegacyPut(
   const id = (BigInt(idPrefix) << 48n) | BigInt(idSuffix);
   return Buffer.concat([
     Buffer.from([ID_TAG]),
-    varint(id),
+    encodeVarint64(id),
     text(METHOD_TAG, 'PUT'),
     text(PATH_TAG, path),
     text(VALUE_TAG, value),
@@ -87,13 +88,5 @@ export function appendLegacyRequest(entry: Buffer, legacy: Buffer): Buffer {
 
 function text(tag: number, content: string | Buffer): Buffer {
   const bytes = Buffer.from(content);
-  return Buffer.concat([Buffer.from([tag]), varint(BigInt(bytes.length)), bytes]);
-}
-
-function varint(value: bigint): Buffer {
-  const bytes: number[] = [];
-  let rest = value;
-  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  bytes.push(Number(rest));
-  return Buffer.from(bytes);
+  return Buffer.concat([Buffer.from([tag]), encodeVarint64(BigInt(bytes.length)), bytes]);
 }

@@ -14,7 +14,6 @@ export {
   type ConfChangeSingle,
   ConfChangeTransition,
   ConfChangeType,
-  type ConfChangeV2,
   confChangeEntryType,
   isConfChangeV2,
   toConfChangeV2,
@@ -32,15 +31,14 @@ export {
   createMessage,
   isLocalMessageType,
   isLocalTarget,
-  isResponseMessageType,
   type MessageFields,
 } from './messages.js';
-export { type RaftDependencies, type RaftOptions, ReadOnlyOption } from './options.js';
+export { type RaftOptions, ReadOnlyOption } from './options.js';
 export { type BootstrapPeer, RawNode } from './raw-node.js';
 export type { Ready } from './ready.js';
 export { encodeSnapshot, type ReadLimits, readSnapshot } from './snapshot-codec.js';
-export type { BasicStatus, ProgressStatus, Status } from './status.js';
-export type { EvictedEntries, InitialState, Storage } from './storage.js';
+export type { ProgressStatus } from './status.js';
+export type { EvictedEntries, Storage } from './storage.js';
 export { type Configuration, formatConfiguration, isJoint } from './tracker/configuration.js';
 export { ProgressState } from './tracker/progress.js';
 export * from './types.js';

@@ -13,7 +13,6 @@ export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';
 export type {
   InitialMember,
-  Repairs,
   ServerDependencies,
   ServerOptions,
   StartActivity,

@@ -60,24 +60,7 @@ const CURVES: Readonly<Record<string, string>> = {
   ES512: 'secp521r1',
 };
 
-/** The methods that tokens can be signed with. */
-export const SIGNING_METHODS: readonly string[] = [
-  'RS256',
-  'RS384',
-  'RS512',
-  'PS256',
-  'PS384',
-  'PS512',
-  'ES256',
-  'ES384',
-  'ES512',
-  'EdDSA',
-  'HS256',
-  'HS384',
-  'HS512',
-];
-
-/** `method`: one of {@link SIGNING_METHODS}. Throws JwtKeyError. */
+/** `method`: one that `config/auth-token.ts` accepts. Throws JwtKeyError. */
 export function jwtSigning(method: string, files: JwtKeyFiles): JwtSigning {
   const digest = method === 'EdDSA' ? null : `sha${method.slice(2)}`;
   const family = FAMILIES[method.slice(0, 2)];

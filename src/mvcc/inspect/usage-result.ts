@@ -1,21 +1,15 @@
 import { Largest } from '../../base/largest.js';
+import { addUsage, emptyUsage, type Usage } from '../../base/usage.js';
 import { MAX_NAMES_BYTES } from './prefixes.js';
 
 /** The criterion for the largest prefixes. */
 export type UsageOrder = 'bytes' | 'writes' | 'keys' | 'oldVersions';
 
 /** The space used by the keys of a prefix. */
-export interface PrefixUsage {
+export interface PrefixUsage extends Usage {
   /** The prefix or, if `isKey`, the key itself; empty for a sum. */
   name: string;
   isKey: boolean;
-  keys: number;
-  liveBytes: number;
-  /** Versions that a compaction would remove, including deletions. */
-  oldVersions: number;
-  oldBytes: number;
-  writes: number;
-  newestRevision: number;
 }
 
 export interface UsageSums {
@@ -99,27 +93,4 @@ export class UsageResult {
     addUsage(this.#rest, usage);
     this.#spare = usage;
   }
-}
-
-function emptyUsage(name: string, isKey: boolean): PrefixUsage {
-  // Fields are listed one by one: with spread syntax it takes 5 µs, and there can be a prefix for each key.
-  return {
-    name,
-    isKey,
-    keys: 0,
-    liveBytes: 0,
-    oldVersions: 0,
-    oldBytes: 0,
-    writes: 0,
-    newestRevision: 0,
-  };
-}
-
-function addUsage(sum: PrefixUsage, usage: PrefixUsage): void {
-  sum.keys += usage.keys;
-  sum.liveBytes += usage.liveBytes;
-  sum.oldVersions += usage.oldVersions;
-  sum.oldBytes += usage.oldBytes;
-  sum.writes += usage.writes;
-  sum.newestRevision = Math.max(sum.newestRevision, usage.newestRevision);
 }

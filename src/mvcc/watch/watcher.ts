@@ -109,7 +109,7 @@ export class Watcher {
 }
 
 /** Events of one watcher that are sent as one response. */
-export class EventBatch {
+class EventBatch {
   events: Buffer[] = [];
   sizeBytes = 0;
   revisions = 0;

@@ -7,16 +7,6 @@
  * ```
  */
 export { MigrationRefusedError } from './errors.js';
-export { type Forgotten, forgetEtcd } from './forget.js';
-export {
-  checkMigration,
-  type MigrationCheck,
-  type MigrationCheckDependencies,
-  type MigrationSubject,
-} from './migration-check.js';
-export {
-  type ReturnDependencies,
-  type Returned,
-  type ReturnOptions,
-  returnToEtcd,
-} from './return-to-etcd.js';
+export { forgetEtcd } from './forget.js';
+export { checkMigration, type MigrationCheck } from './migration-check.js';
+export { returnToEtcd } from './return-to-etcd.js';

@@ -8,8 +8,7 @@
  */
 
 export { RestoreError } from '../../server/errors.js';
-export { defragmentOffline, type OfflineDefragmentOptions } from './defragment.js';
+export { defragmentOffline } from './defragment.js';
 export { hashKvOfFile } from './file-hash.js';
-export type { RestoreDependencies, RestoreOptions } from './restore-snapshot.js';
 export { restoreSnapshot } from './restore-snapshot.js';
-export { type SnapshotStatus, snapshotStatus } from './status.js';
+export { snapshotStatus } from './status.js';

@@ -316,7 +316,7 @@ export class ApplyLoop implements EntryApplier {
 }
 
 /** The member was stopped while it was applying an entry. */
-export class StoppedError extends Error {
+class StoppedError extends Error {
   override readonly name = 'StoppedError';
   constructor() {
     super('the member stops');

@@ -35,7 +35,7 @@ import { decideTxn } from './changes/txn.js';
  * The log contains a request of an unknown type. Skipping it would make this member's state differ from the
  * others, so the member stops.
  */
-export class UnknownRequestError extends Error {
+class UnknownRequestError extends Error {
   override readonly name = 'UnknownRequestError';
 }
 

@@ -227,7 +227,7 @@ function passes(request: RangeRequest, { modRevision, createRevision }: KeyRevis
 }
 
 /** Filters, sorts and limits the records from the store, in the same order as etcd. */
-export function finishRange(
+function finishRange(
   request: RangeRequest,
   read: Pick<StoreRange, 'records' | 'count' | 'revision'>,
 ): RangeResult {

@@ -23,7 +23,7 @@ export interface LeadershipDependencies {
 }
 
 /** A leadership transfer did not finish in time. */
-export function leaderTransferTimeout(): RpcError {
+function leaderTransferTimeout(): RpcError {
   // etcd has no status code for this error.
   const text = 'etcdserver: request timed out, leader transfer took too long';
   return new RpcError(GrpcCode.unknown, text);

@@ -96,7 +96,7 @@ export class PromotionForwarder {
 const DECISIONS = ['LearnerNotReady', 'MemberNotLearner', 'MemberNotFound'] as const;
 
 /** Converts the leader's response to a forwarded promotion to an error. */
-export function promotionError(status: number, text: string): RpcError {
+function promotionError(status: number, text: string): RpcError {
   if (status === 404) return new EtcdError('MemberNotFound');
   if (status === 408) return new EtcdError('Timeout');
   if (status === 412 && text.includes(NOT_READY_TEXT)) return new EtcdError('LearnerNotReady');

@@ -15,7 +15,7 @@ import type { DurableLog } from './durable-log.js';
 import type { UnappliedBytes } from './unapplied-bytes.js';
 
 /** Further writes wait while this much is queued in the WAL, which fails at 128 MiB. */
-export const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
+const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
 
 export interface AppendQueueOptions {
   readonly memberId: NodeId;

@@ -33,7 +33,7 @@ export interface QuotaDependencies {
  * Half of the memory that is not reserved. The other half is for caches and queues, which grow with
  * the memory, for deletions beyond the quota, and for compactions and starts.
  */
-export function defaultMemoryQuotaBytes(memoryBytes: number): number {
+function defaultMemoryQuotaBytes(memoryBytes: number): number {
   return Math.max(LEAST_MEMORY_QUOTA_BYTES, Math.floor((memoryBytes - RESERVED_MEMORY_BYTES) / 2));
 }
 

@@ -9,7 +9,7 @@ import { decodeNumber, encodeNumber } from './numbers.js';
 import { contentOf, type StoreFile } from './store-files.js';
 
 /** In the store's directory, where LevelDB ignores it. */
-export const CHECKPOINT_NAME = 'index.checkpoint';
+const CHECKPOINT_NAME = 'index.checkpoint';
 /** Before each block: its length, and the CRC-32C of all blocks up to its end. */
 const FRAME_BYTES = 8;
 /** A file's size and last checksum. */

@@ -8,7 +8,7 @@ import { BackendCorruptError, RecordDamagedError } from './errors.js';
 
 const MAX_NOTE_BYTES = 4096;
 
-export async function noteDamage(disk: Disk, directory: string, damage: Error): Promise<void> {
+async function noteDamage(disk: Disk, directory: string, damage: Error): Promise<void> {
   const file = await disk.open(join(directory, DAMAGE_NOTE), 'create');
   const text = Buffer.from(damage.message).subarray(0, MAX_NOTE_BYTES);
   await writeBlocks(file, [text]).finally(() => file.close());

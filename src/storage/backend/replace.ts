@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import type { Disk } from '../disk.js';
 
 /** The path of the old store between the two renames and until it is removed. */
-export const replacedDirectory = (path: string): string => `${path}.replaced`;
+const replacedDirectory = (path: string): string => `${path}.replaced`;
 
 /**
  * The steps of a replacement. Each is reported when it is done. After a crash at any step, either the old

@@ -11,7 +11,7 @@
  * for await (const block of writeBoltFile(buckets, layout)) …
  * ```
  */
-export type { BoltBucket, BoltFileOptions } from './bolt-file.js';
+export type { BoltBucket } from './bolt-file.js';
 export { BoltFile } from './bolt-file.js';
 export { BoltCorruptError, BoltWriteError } from './errors.js';
 export type { BoltLayout, BoltRecords, PairVisitor } from './write-file.js';

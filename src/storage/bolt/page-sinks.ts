@@ -39,7 +39,7 @@ export class PageCounter implements PageSink {
 }
 
 /** Eight pages, the content of one message of Maintenance.Snapshot. */
-export const BLOCK_BYTES = 8 * PAGE_SIZE_BYTES;
+const BLOCK_BYTES = 8 * PAGE_SIZE_BYTES;
 
 /** Writes pages to blocks of {@link BLOCK_BYTES}; the last block may be shorter. */
 export class PageWriter implements PageSink {

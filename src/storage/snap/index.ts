@@ -11,14 +11,8 @@
  */
 export { SnapFileError } from './errors.js';
 export type { RaftSnapshot } from './snap-file.js';
-export {
-  decodeRaftSnapshot,
-  decodeSnapFile,
-  encodeRaftSnapshot,
-  encodeSnapFile,
-} from './snap-file.js';
-export type { SnapshotId, SnapshotterDependencies, SnapshotterOptions } from './snapshotter.js';
+export { decodeSnapFile, encodeSnapFile } from './snap-file.js';
 export { Snapshotter } from './snapshotter.js';
 export { decodeV2Members } from './v2members.js';
-export type { V2Member, V2Membership } from './v2store.js';
+export type { V2Membership } from './v2store.js';
 export { encodeV2Store } from './v2store.js';

@@ -42,12 +42,12 @@ export function decodeSnapFile(bytes: Uint8Array): RaftSnapshot {
   }
 }
 
-export function encodeRaftSnapshot({ data, ...metadata }: RaftSnapshot): Uint8Array {
+function encodeRaftSnapshot({ data, ...metadata }: RaftSnapshot): Uint8Array {
   return encodeSnapshot({ data, metadata });
 }
 
 /** Throws WireError. The data is a view of `bytes`. */
-export function decodeRaftSnapshot(bytes: Uint8Array): RaftSnapshot {
+function decodeRaftSnapshot(bytes: Uint8Array): RaftSnapshot {
   const { data, metadata } = readSnapshot(new ProtoReader(bytes));
   return { ...metadata, data };
 }

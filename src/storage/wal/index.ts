@@ -9,7 +9,7 @@
  * const { wal, metadata, hardState, entries } = await openWal({ directory }, dependencies, newest);
  * ```
  */
-export type { Disk, DiskCallback, DiskFile, OpenMode } from '../disk.js';
+export type { Disk } from '../disk.js';
 export { nodeDisk } from '../disk.js';
 export { simpleConfState } from '../raft-codec.js';
 export type { AppendCallback } from './append-buffer.js';
@@ -21,13 +21,11 @@ export {
   WalFailedError,
   WalQueueFullError,
   WalSnapshotError,
-  WalTornError,
 } from './errors.js';
 export { readLogReach } from './log-reach.js';
-export type { OpenedWal } from './open.js';
 export { createWal, openWal, removeMarkOfRestored, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';
-export { type EntryRange, readEntries } from './read-entries.js';
+export { readEntries } from './read-entries.js';
 export type { LogContent } from './read-log.js';
 export {
   NO_SNAPSHOT,
@@ -44,13 +42,11 @@ export {
   RECORD_STATE,
   RecordEncoder,
 } from './record-encoder.js';
-export type { LogEnd, RecordVisitor } from './record-reader.js';
 export { readRecords } from './record-reader.js';
 export { repairWal } from './repair.js';
-export type { Segment } from './segments.js';
 export { listSegments, walExists } from './segments.js';
 export { syncMarkPath } from './sync-mark.js';
-export type { WalDependencies, WalMetrics, WalOptions } from './wal.js';
-export { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
+export type { WalDependencies, WalOptions } from './wal.js';
+export { Wal } from './wal.js';
 export type { WalSnapshot } from './wal-snapshot.js';
 export { decodeWalSnapshot, encodeWalSnapshot } from './wal-snapshot.js';

@@ -7,7 +7,7 @@
  */
 
 /** Maximum number of zeros per write. */
-export const ZEROS_AHEAD_BYTES = 128 << 10;
+const ZEROS_AHEAD_BYTES = 128 << 10;
 /** Longer writes get no zeros, because they would use them up too quickly. */
 const MAX_WRITE_BYTES = ZEROS_AHEAD_BYTES / 2;
 

@@ -22,7 +22,7 @@ const DIRECTORIES = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
  * The certificates of the CAs that this machine trusts, as etcd's own etcdctl uses them: a company's own are
  * often among them. On a machine that has none, those that Node trusts.
  */
-export function systemCas(environment = process.env): (Buffer | string)[] {
+function systemCas(environment = process.env): (Buffer | string)[] {
   const { SSL_CERT_FILE: chosen, NODE_EXTRA_CA_CERTS: extra } = environment;
   const ofSystem = readFirst(chosen ? [chosen] : FILES);
   const additional = readFirst(extra ? [extra] : []);

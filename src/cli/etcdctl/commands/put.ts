@@ -47,7 +47,7 @@ export function parseDecimal(
   }
 }
 
-export const PUT_NEEDS_VALUE = 'put command needs 1 argument and input from stdin or 2 arguments';
+const PUT_NEEDS_VALUE = 'put command needs 1 argument and input from stdin or 2 arguments';
 
 /**
  * The request of `put key [value]` with its options. `readValue` provides the value if it is not an argument

@@ -9,6 +9,7 @@ import {
   type QuotaRule,
   ROLE_RULES,
 } from '../../../base/quota-rule.js';
+import { UNIT_BYTES } from '../../../base/sizes.js';
 import { Permission_Type } from '../../../proto/generated/authpb.js';
 import { Auth, KV } from '../../../proto/generated/etcdserverpb.js';
 import { Inspect, UsageRequest_Order } from '../../../proto/generated/kvorumpb.js';
@@ -28,22 +29,10 @@ import type { Session } from '../session.js';
 const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
 
-const FACTORS: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1e3,
-  m: 1e6,
-  g: 1e9,
-  t: 1e12,
-  ki: 2 ** 10,
-  mi: 2 ** 20,
-  gi: 2 ** 30,
-  ti: 2 ** 40,
-};
-
 /** Parses a size such as `500`, `20M`, `1.5GB` or `2Gi`; undefined if it is invalid. */
 export function parseBytes(text: string): number | undefined {
   const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([kmgt]i?)?b?$/i.exec(text) ?? [];
-  const factor = FACTORS[unit.toLowerCase()];
+  const factor = UNIT_BYTES[unit.toLowerCase()];
   return digits === '' || factor === undefined ? undefined : Math.floor(Number(digits) * factor);
 }
 

@@ -1,6 +1,7 @@
 import { Largest } from '../../../base/largest.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { childPrefixOf } from '../../../base/prefix-of.js';
+import { addUsage, emptyUsage } from '../../../base/usage.js';
 import {
   KV,
   type RangeRequest,
@@ -156,22 +157,3 @@ class UsageReader {
 const sizeOf = ({ key, value }: KeyValue): number => key.length + value.length;
 const bytesOf = ({ liveBytes }: FolderUsage): number => liveBytes;
 const keysOf = ({ keys }: FolderUsage): number => keys;
-
-function emptyUsage(name: Buffer, isKey: boolean): FolderUsage {
-  return {
-    name,
-    isKey,
-    keys: 0,
-    liveBytes: 0,
-    oldVersions: 0,
-    oldBytes: 0,
-    writes: 0,
-    newestRevision: 0,
-  };
-}
-
-function addUsage(sum: FolderUsage, usage: FolderUsage): void {
-  sum.keys += usage.keys;
-  sum.liveBytes += usage.liveBytes;
-  sum.newestRevision = Math.max(sum.newestRevision, usage.newestRevision);
-}

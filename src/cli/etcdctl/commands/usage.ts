@@ -93,7 +93,7 @@ const MIN_WINDOW_MS = 10_000;
 const HEADER = ['size', 'keys', 'old versions', 'size of old versions', 'writes/min', 'prefix'];
 
 /** One line for each prefix, one for those beyond the limit, and one for the total. */
-export function usageRows(response: UsageResponse, isFromKvorum: boolean): Rows {
+function usageRows(response: UsageResponse, isFromKvorum: boolean): Rows {
   const { folders, rest, restFolders, total, prefix, writesWindowMs } = response;
   const rateOf = ({ writes }: FolderUsage): string =>
     writesWindowMs < MIN_WINDOW_MS

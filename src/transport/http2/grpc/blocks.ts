@@ -78,7 +78,7 @@ function statusFields(code: number, message: string): Buffer {
 }
 
 /** Printable ASCII except the percent sign is kept; all other bytes are encoded. */
-export function percentEncode(message: string): string {
+function percentEncode(message: string): string {
   if (/^[ -$&-~]*$/.test(message)) return message;
   let text = '';
   for (const byte of Buffer.from(message, 'utf8')) {
