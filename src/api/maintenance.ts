@@ -18,9 +18,9 @@ import { RequestKind } from '../proto/internal-request.js';
 import {
   type Alarm,
   AlarmType,
-  announcedVersion,
   type KvorumServer,
   type ProposalCallback,
+  reportedVersion,
 } from '../server/index.js';
 import type { CallContext, RpcMethod, UnaryMethod } from '../transport/index.js';
 import { defragmentMethod } from './defragment.js';
@@ -151,7 +151,7 @@ function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer 
   if (ofDisks !== undefined) errors.push(ofDisks);
   return StatusResponse.encode({
     header: headers.message(server.store.revision),
-    version: announcedVersion(server.cluster.version),
+    version: reportedVersion(server.cluster.version),
     dbSize: server.backend.sizeBytes(),
     leader: server.leaderId,
     raftIndex: server.committedIndex,

@@ -96,7 +96,7 @@ export async function runDaemon(
   }
 }
 
-/** A start may succeed all the same: without its backup, or with data that the next stop deletes. */
+/** These faults of a systemd unit do not end the start. The member would run without its backup, or lose its data at the next stop. */
 function warnOfUnit(argv: readonly string[], config: Config, logger: Logger): void {
   if (argv.length === 0 && process.env.DAEMON_ARGS?.trim()) {
     const advice = 'append $DAEMON_ARGS to ExecStart= in the unit, as in deploy/etcd.service';

@@ -32,11 +32,11 @@ export async function firstStartDependencies(
     readonly clock: Clock;
     readonly logger: Logger;
   },
-): Promise<Pick<ServerDependencies, 'announcer' | 'restorer'>> {
+): Promise<Pick<ServerDependencies, 'peerAnswers' | 'restorer'>> {
   const { peers, disk, clock, logger } = dependencies;
-  const announcer = new BlankPeerHandler((handler) => peers.serveHttp({ handler }));
+  const peerAnswers = new BlankPeerHandler((handler) => peers.serveHttp({ handler }));
   const { initialRestore, backup } = config;
-  if (initialRestore === undefined) return { announcer };
+  if (initialRestore === undefined) return { peerAnswers };
   try {
     const url = sourceUrl(initialRestore.url);
     const { encryptionKeyFile } = backup;
@@ -53,10 +53,10 @@ export async function firstStartDependencies(
     const settings = { ...options, ...initialRestore };
     const tools = { storage, hiddenStorage, disk, clock, logger };
     const file = await sourceFileAt(url);
-    if (file === undefined) return { announcer, restorer: new InitialRestore(settings, tools) };
+    if (file === undefined) return { peerAnswers, restorer: new InitialRestore(settings, tools) };
     const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);
     const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
-    return { announcer, restorer };
+    return { peerAnswers, restorer };
   } catch (error) {
     if (error instanceof BackupError)
       throw withCause(startFailed(`--initial-restore-url: ${error.message}`), error);

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { posix } from 'node:path';
 import type { Report } from '../findings/index.js';
 import type { Cluster } from '../membership/index.js';
-import { announcedVersion } from '../server/index.js';
+import { reportedVersion } from '../server/index.js';
 
 /** Sends plain text like Go's http.Error, with the header that stops browsers from guessing its type. */
 export function sendText(response: ServerResponse, status: number, text: string): void {
@@ -59,7 +59,7 @@ export function sendFindings(
 /** The body of /version. */
 export function versionText(
   { version, storageVersion }: Pick<Cluster, 'version' | 'storageVersion'>,
-  serverVersion = announcedVersion(version),
+  serverVersion = reportedVersion(version),
 ): string {
   return JSON.stringify({
     etcdserver: serverVersion,

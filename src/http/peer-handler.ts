@@ -139,22 +139,22 @@ export class BlankPeerHandler {
   #standing: Standing | undefined;
   #isListening = false;
 
-  /** `serve` is called at the first announcement. A member with data makes one only at a new address. */
+  /** `serve` is called at the first report. A member with data reports only at a new address. */
   constructor(serve: (handler: RequestListener) => void) {
     this.#serve = serve;
   }
 
-  /** The last request of each member that has contacted this one since the first announcement. */
+  /** The last request of each member that has contacted this one since the first report. */
   get calls(): readonly Call[] {
     return [...this.#calls.values()];
   }
 
-  announce(standing: Standing): void {
+  report(standing: Standing): void {
     this.#standing = standing;
     this.listen();
   }
 
-  /** Notes who calls. Until the first announcement, this member counts as silent to them. */
+  /** Notes who calls. Until the first report, this member counts as silent to them. */
   listen(): void {
     if (this.#isListening) return;
     this.#isListening = true;

@@ -93,8 +93,8 @@ export class Lessor {
   readonly #beingCheckpointed = new Set<bigint>();
   #isPrimary = false;
   /** When the leases' time was stopped, and how long it had been stopped before. */
-  #heldSinceMs: number | undefined;
-  #heldMs = 0;
+  #pausedSinceMs: number | undefined;
+  #pausedMs = 0;
   #observer: LessorObserver | undefined;
 
   constructor(options: LessorOptions, dependencies: LessorDependencies) {
@@ -116,22 +116,22 @@ export class Lessor {
 
   /** The time base of lease expiry. Compare {@link Lease.expiresAtMs} with this, not with the clock. */
   #nowMs(): number {
-    return (this.#heldSinceMs ?? this.#clock.nowMs()) - this.#heldMs;
+    return (this.#pausedSinceMs ?? this.#clock.nowMs()) - this.#pausedMs;
   }
 
   /**
-   * Stops the time of all leases until {@link resume}. Used while leases could not be revoked, and clients may
+   * Stops the time of all leases until {@link resumeExpiry}. Used while leases could not be revoked, and clients may
    * be unable to renew them.
    */
-  hold(): void {
-    this.#heldSinceMs ??= this.#clock.nowMs();
+  pauseExpiry(): void {
+    this.#pausedSinceMs ??= this.#clock.nowMs();
   }
 
   /** Continues the time of the leases where it was stopped. */
-  resume(): void {
-    if (this.#heldSinceMs === undefined) return;
-    this.#heldMs += this.#clock.nowMs() - this.#heldSinceMs;
-    this.#heldSinceMs = undefined;
+  resumeExpiry(): void {
+    if (this.#pausedSinceMs === undefined) return;
+    this.#pausedMs += this.#clock.nowMs() - this.#pausedSinceMs;
+    this.#pausedSinceMs = undefined;
   }
 
   /** Whether the lease has expired. It still exists until its revocation is applied. */

@@ -84,7 +84,7 @@ export class MvccStore {
   hashDemand: HashDemand | undefined;
   private transaction: Transaction | undefined;
   /** The last transaction, until watchers have been notified. */
-  private unannounced: Transaction | undefined;
+  private unnotified: Transaction | undefined;
   private keptDeletions: { readonly revision: number; readonly bytes: number } | undefined;
   private isClosed = false;
   private isTorn = false;
@@ -304,7 +304,7 @@ export class MvccStore {
     );
     if (checks.areCostlyOn) transaction.checkAgainstIndex();
     this.space.revision = revision;
-    this.unannounced = transaction;
+    this.unnotified = transaction;
     this.reclaimer?.written();
     this.checkpointer?.written(transaction.putBytes + transaction.changes * RECORD_COST_BYTES);
   };
@@ -314,10 +314,10 @@ export class MvccStore {
    * it returns a promise, too many events are waiting, and the next transaction must wait for it.
    */
   notifyWatchers(): Promise<void> | undefined {
-    const { unannounced } = this;
-    if (unannounced === undefined) return undefined;
-    this.unannounced = undefined;
-    return this.hub.notify(unannounced);
+    const { unnotified } = this;
+    if (unnotified === undefined) return undefined;
+    this.unnotified = undefined;
+    return this.hub.notify(unnotified);
   }
 
   private count({ ranges, puts, deletes, putBytes }: Transaction): void {
@@ -481,7 +481,7 @@ export class MvccStore {
 
   /** A client has read `key` only to learn the revision. Notifies its watcher of the prefix `key/`, if it has one. */
   reportProgressToReader(key: Buffer, connection: object | undefined): void {
-    if (this.unannounced === undefined) this.hub.reportProgressToReader(key, connection);
+    if (this.unnotified === undefined) this.hub.reportProgressToReader(key, connection);
   }
 
   /**

@@ -25,7 +25,7 @@ export class FrameBuffer {
     return this.#end - this.#start;
   }
 
-  /** Announces how many bytes the reader needs, so that the next {@link push} allocates enough memory. */
+  /** Says how many bytes the reader needs, so that the next {@link push} allocates enough memory. */
   want(sizeBytes: number): void {
     this.#wantedBytes = sizeBytes;
   }

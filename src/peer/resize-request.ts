@@ -3,7 +3,7 @@ import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
 import { integerField, objectFields, parseJson } from './json.js';
 
-/** Announces a new size to a member with `--cluster-size` (`/kvorum/resize`). */
+/** Sends a new size to a member with `--cluster-size` (`/kvorum/resize`). */
 export interface ResizeRequest {
   readonly clusterId: bigint;
   readonly size: number;

@@ -31,9 +31,9 @@ export interface Standing {
   readonly caller?: string;
   /** Some of its committed entries, in their order. kvorum 0.2 has them only with a move. */
   readonly landmarks?: readonly CommittedEntry[];
-  /** The record that it has committed; null if it has none. Undefined if it has no data, and up to early 0.3.0. */
+  /** The timeline record that this member has committed; null if it has none. Undefined if it has no data, and up to early 0.3.0. */
   readonly timeline?: Timeline | null;
-  /** The ids in the entries that it does not know to be committed. */
+  /** The ids of the timelines in this member's log entries that may not be committed yet. */
   readonly loggedTimelines?: readonly string[];
   /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;

@@ -28,4 +28,4 @@ export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { AlarmType } from './state/alarms.js';
 export { clusterIdOf } from './state/initial-cluster.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
-export { announcedVersion, supports } from './state/releases.js';
+export { reportedVersion, supports } from './state/releases.js';

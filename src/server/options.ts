@@ -132,13 +132,13 @@ export interface ServerDependencies {
   readonly network: PeerNetwork;
   /** The file system for WAL and snapshot files (default: the operating system's). */
   readonly disk?: Disk;
-  /** Answers other members before this one is open. `autoReplace` and `restorer` need it. */
-  readonly announcer?: {
-    announce(standing: Standing): void;
+  /** Answers on the peer port while this member has not opened its data. `autoReplace` and `restorer` need it. */
+  readonly peerAnswers?: {
+    report(standing: Standing): void;
     listen?(): void;
     readonly calls?: readonly Call[];
   };
-  /** Provides the data with which a new cluster begins. */
+  /** Restores the backup or snapshot from which a new cluster starts (`--initial-restore-url`). */
   readonly restorer?: Restorer;
   /** The location of `--backup-url`. */
   readonly backup?: BackupStorage | undefined;

@@ -61,7 +61,7 @@ import { logStart } from './start-lines.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeState } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
-import { announcedVersion, supports } from './state/releases.js';
+import { reportedVersion, supports } from './state/releases.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
 
 /** Timeout of requests to other members. */
@@ -451,7 +451,7 @@ export class KvorumServer {
     const { version } = this.cluster;
     const isPinned =
       this.data.etcdRollback.pinsClusterVersion(version) && !this.downgrade.info.enabled;
-    return isPinned && version !== undefined ? version : announcedVersion(version);
+    return isPinned && version !== undefined ? version : reportedVersion(version);
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */

@@ -61,7 +61,7 @@ export class ClusterSearch {
     const { flags, progress } = start;
     if (looksForCluster(flags)) await this.#lookForCluster();
     if (asksFirst(flags, this.#known)) {
-      announceOrigin(progress.origin, start);
+      reportOrigin(progress.origin, start);
       if (!looksForCluster(flags)) return this.#known;
       let isQuiet = await this.#askAll();
       if (isQuiet && !this.#isBackupRead) {
@@ -81,17 +81,17 @@ export class ClusterSearch {
    */
   async #lookForCluster(): Promise<void> {
     const start = this.#start;
-    const { options, announcer, scope, logger } = start;
+    const { options, peerAnswers, scope, logger } = start;
     const { listenForCallsMs = 0 } = options;
     const isFirst = this.#known === NOTHING;
     if (isFirst) {
       this.#remembered = await recallCluster(start);
-      if (listenForCallsMs > 0) announceOrigin('', start);
+      if (listenForCallsMs > 0) reportOrigin('', start);
       const endMs = scope.nowMs() + listenForCallsMs;
       this.#learn({ backup: await this.#findBackup() });
       if (scope.nowMs() < endMs) await scope.sleep(endMs - scope.nowMs());
     }
-    const { calls = [] } = announcer ?? {};
+    const { calls = [] } = peerAnswers ?? {};
     await this.#remember(withCalls(this.#remembered, calls, options));
     const foreign = calls.find(
       ({ clusterId }) => clusterId !== initialClusterOf(options).clusterId,
@@ -242,7 +242,7 @@ export class ClusterSearch {
       }
     }
     // The backup has grown, so the state that we prepared from it is outdated. Withdraw it.
-    if (saved?.newestFile !== this.#saved?.newestFile) announceOrigin('', start);
+    if (saved?.newestFile !== this.#saved?.newestFile) reportOrigin('', start);
     this.#saved = saved;
     this.#noteClusterIds();
     this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
@@ -272,13 +272,13 @@ export class ClusterSearch {
  * Sets what this member answers to the others: that it has no data, and which state it has
  * prepared.
  */
-export function announceOrigin(
+export function reportOrigin(
   origin: string,
-  { options, flags, progress, announcer }: Start,
+  { options, flags, progress, peerAnswers }: Start,
 ): void {
   progress.origin = origin;
   const stage = origin === '' ? 'blank' : 'prepared';
-  announcer?.announce({
+  peerAnswers?.report({
     clusterId: initialClusterOf(options).clusterId,
     stage,
     origin,

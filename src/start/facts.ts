@@ -232,7 +232,7 @@ export interface PlanFailure {
 
 /** What this start has done so far. */
 export interface StartProgress {
-  /** The origin that it has prepared and announced; '' if none. */
+  /** The origin that it has prepared and reported; '' if none. */
   origin: string;
   /** The failed attempts. After a wait, those that are not final are tried again. */
   failures: { [Kind in RepairKind | 'rejoin']?: PlanFailure };

@@ -32,7 +32,7 @@ import {
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
 import { checkForceToken, refusalMark, unusedForceToken } from './force-token.js';
-import { announceDamaged, findChangedAddress } from './new-addresses.js';
+import { findChangedAddress, reportDamaged } from './new-addresses.js';
 import { isUnusedBootstrap, removeForeignMark, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
@@ -234,7 +234,7 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   if (!(await walExists(disk, layout.walDirectory))) return { kind: 'broken-log', problem, damage };
   if (repairs !== undefined) repairs.isUnderWay = true;
   const log = await readOwnLog(start);
-  if (log.mayMove) announceDamaged(log, start);
+  if (log.mayMove) reportDamaged(log, start);
   const reach = log.reachIndex === 0 ? 'complete' : 'partial';
   return {
     kind: 'damaged',

@@ -74,12 +74,12 @@ function withMove(
 }
 
 /**
- * A damaged member announces its move too. The others wait for its answer before they move, and it
+ * A damaged member reports its move too. The others wait for its answer before they move, and it
  * needs them for its repair.
  */
-export function announceDamaged({ memberId, clusterId }: Identity, start: Start): void {
+export function reportDamaged({ memberId, clusterId }: Identity, start: Start): void {
   const running: Standing = { clusterId, stage: 'running', origin: '' };
-  start.announcer?.announce(withMove(running, start.options, memberId, true));
+  start.peerAnswers?.report(withMove(running, start.options, memberId, true));
 }
 
 /** The members at the end of the log, and the last move that the store lacks. */
@@ -171,7 +171,7 @@ async function judgeList(
 /** Whether this very process answers at these URLs. */
 function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): Promise<boolean> {
   const caller = start.random.bytes(8).toString('hex');
-  start.announcer?.announce({ ...standingOf(log, start.options), caller });
+  start.peerAnswers?.report({ ...standingOf(log, start.options), caller });
   return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
     const reported = await Promise.all(
       urls.map((url) => queries.standing(url).catch(() => undefined)),
@@ -186,7 +186,7 @@ export function askForOriginal(data: Data, start: Start): Promise<boolean> {
   const known = readLogEnd(data).members.find(({ id }) => id === memberId)?.peerUrls ?? [];
   // The stored address may lead to this very process. Prepare an answer, so that we do not wait for
   // our own timeout.
-  start.announcer?.announce(standingOf(data.log, start.options));
+  start.peerAnswers?.report(standingOf(data.log, start.options));
   return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
     if ((await queries.fact(known, 'id')) !== memberId) return false;
     return (await queries.fact(known, 'standing'))?.clusterId === clusterId;
@@ -213,11 +213,11 @@ export async function checkInPlace(
  * certificate is valid for it.
  */
 export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
-  const { options, announcer } = start;
+  const { options, peerAnswers } = start;
   const { state } = data;
   const { members } = readLogEnd(data);
   const oldUrls = members.flatMap(({ peerUrls }) => peerUrls);
-  announcer?.announce(standingWithMove(data, options, true));
+  peerAnswers?.report(standingWithMove(data, options, true));
   const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
     const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
       const { peerUrls } = listed;

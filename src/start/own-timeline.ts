@@ -45,7 +45,7 @@ export function timelineReport(data: OwnData): Pick<Standing, 'timeline' | 'logg
  */
 export async function beginRestoredTimeline(data: OwnData, hasKeys: boolean): Promise<void> {
   const { backend, cluster, store } = data.state;
-  // Without keys, it must not win against initial members that have bootstrapped empty.
+  // A restored snapshot without keys gets no higher term, so it does not outrank initial members that have started empty.
   if (!hasKeys && cluster.timeline === undefined) return;
   if (hasKeys) {
     await jumpToTerm(restoredTerm(store.revision), data.log);

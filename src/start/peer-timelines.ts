@@ -137,7 +137,7 @@ export class PeerTimelines {
   }
 
   /** Does not wait for an earlier question, which may hang on a lost connection. Undefined if the peer is silent. */
-  async askAnew(peer: KnownPeer): Promise<Identified | undefined> {
+  async askAgain(peer: KnownPeer): Promise<Identified | undefined> {
     peer.asking = this.#ask(peer);
     const before = peer.answer;
     await this.askAll([peer]);

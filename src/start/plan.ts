@@ -494,11 +494,11 @@ const WAITS_FOR = 'this member has no data, and waits for';
  * state (the origin) in three steps:
  *
  * 1. The first member by name chooses it, unless a member has bootstrapped already.
- * 2. Each member prepares that state beside its own data, and then announces it.
- * 3. Each member asks all others again. If all announce the same origin, it takes the prepared
+ * 2. Each member prepares that state beside its own data, and then reports it.
+ * 3. Each member asks all others again. If all report the same origin, it takes the prepared
  *    state as its data.
  *
- * Of two members that reach step 3, one has announced its origin before the other asked, so their
+ * Of two members that reach step 3, one has reported its origin before the other asked, so their
  * origins are equal. A crash before step 3 leaves a member without data.
  */
 function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): StartPlan {

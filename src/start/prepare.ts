@@ -13,7 +13,7 @@ import { type InitialCluster, initialClusterOf } from '../server/state/initial-c
 import { restoreState } from '../server/state/state.js';
 import { assertNotInUse } from '../storage/backend/index.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
-import { announceOrigin } from './cluster-search.js';
+import { reportOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
@@ -119,7 +119,7 @@ async function prepareBlank(
     await takeRestored(start);
     return 'inspect again';
   }
-  announceOrigin('', start);
+  reportOrigin('', start);
   await disk.removeTree(layout.initialRestore);
   if (kind === 'rejoin') {
     const joining = await rejoinByAny(surroundings, start);
@@ -134,7 +134,7 @@ async function prepareBlank(
   if (prepared !== EMPTY_ORIGIN) {
     await writeSmallFile(disk, layoutOf(layout.initialRestore).originFile, prepared);
   }
-  announceOrigin(prepared, start);
+  reportOrigin(prepared, start);
   progress.waits = 0;
   return 'ask again';
 }
@@ -160,12 +160,12 @@ async function beginMember(
 
 /** The members of the flags may all be gone. Then those that dial this member show where its cluster is. */
 async function joinByAny(start: Start): Promise<Joining> {
-  const { options, flags, queries, logger, scope, announcer } = start;
-  // Refuse requests meanwhile, or members that join together wait for each other's timeouts. Announce
+  const { options, flags, queries, logger, scope, peerAnswers } = start;
+  // Refuse requests meanwhile, or members that join together wait for each other's timeouts. Report
   // nothing: an answer without data would count as consent to bootstrap an empty cluster.
-  announcer?.listen?.();
+  peerAnswers?.listen?.();
   const findCallers = async (): Promise<string[]> => {
-    if (announcer?.listen === undefined) return [];
+    if (peerAnswers?.listen === undefined) return [];
     await scope.sleep(Math.max(options.listenForCallsMs ?? 0, MIN_LISTEN_MS));
     return callerUrls(start);
   };
@@ -177,8 +177,8 @@ async function joinByAny(start: Start): Promise<Joining> {
   }
 }
 
-const callerUrls = ({ announcer, options }: Start): string[] =>
-  (announcer?.calls ?? []).flatMap((call) => (isDialed(call, options) ? call.peerUrls : []));
+const callerUrls = ({ peerAnswers, options }: Start): string[] =>
+  (peerAnswers?.calls ?? []).flatMap((call) => (isDialed(call, options) ? call.peerUrls : []));
 
 /**
  * Asks the other members to admit this one, starting with one that is known to run. Undefined if

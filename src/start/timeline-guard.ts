@@ -262,7 +262,7 @@ export class TimelineGuard implements MessageGuard {
     const ownState = this.#ownState;
     const trust = this.#trustOf(peer);
     trust.isAway = false;
-    const answer = await this.known.askAnew(peer);
+    const answer = await this.known.askAgain(peer);
     if (peer.isOther) return;
     if (answer !== undefined) {
       const mayLead = answer.relation === 'same' && !answer.lacksId && ownState === this.#ownState;

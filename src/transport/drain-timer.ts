@@ -4,7 +4,7 @@ import type { Clock } from '../base/clock.js';
  * While calls are in progress, the waiting time is extended up to this factor, because the disk may be slow. With the
  * usual 300 ms this is as long as a request may take.
  */
-const MAX_TIMES = 24;
+const MAX_WAITS = 24;
 
 /**
  * Calls back when clients that were asked to disconnect have had enough time: after `timeoutMs`, or later
@@ -22,7 +22,7 @@ export function startDrainTimer(
   let isCancelled = false;
   const check = (): void => {
     if (isCancelled) return;
-    if (++times < MAX_TIMES && hasPendingCalls()) cancel = wait();
+    if (++times < MAX_WAITS && hasPendingCalls()) cancel = wait();
     else callback();
   };
   // After a pause of the process, timers run before sockets are read. Requests that arrived meanwhile must count too.

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import { EventRun } from '../../src/api/watch/event-run.js';
 import { WatchMessage } from '../../src/api/watch/watch-message.js';
-import { WatchOutbox, WatchTurn } from '../../src/api/watch/watch-outbox.js';
+import { EventBatcher, WatchOutbox } from '../../src/api/watch/watch-outbox.js';
 import { encodeWatchResponse } from '../../src/api/watch/watch-responses.js';
 import { systemClock } from '../../src/base/clock.js';
 import { WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
@@ -21,7 +21,7 @@ function eventOf(key: string, valueBytes = 0): Buffer {
 const microtasks = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** A stream that keeps what it is given, whole. */
-function createStream(turn = new WatchTurn(systemClock)) {
+function createStream(turn = new EventBatcher(systemClock)) {
   const written: Buffer[] = [];
   const client = { hasRoom: true, isBroken: false };
   const ended: bigint[] = [];
@@ -126,7 +126,7 @@ describe('The events of a stream', () => {
   });
 
   it('are one block for all watchers that see the same', async () => {
-    const turn = new WatchTurn(systemClock);
+    const turn = new EventBatcher(systemClock);
     const [a, b, c] = ['a', 'b', 'c'].map((key) => eventOf(key)) as [Buffer, Buffer, Buffer];
     const run = turn.root.append(a).append(b);
     assert.equal(turn.root.append(a).append(b), run);
@@ -140,7 +140,7 @@ describe('The events of a stream', () => {
 
 describe('Very many watchers', () => {
   it('get an event in several turns, and what happens meanwhile in its order', async () => {
-    const turn = new WatchTurn(systemClock);
+    const turn = new EventBatcher(systemClock);
     const streams = Array.from({ length: 5 }, () => createStream(turn));
     const ids = Array.from({ length: 3000 }, (_, index) => BigInt(index));
     const writeToAll = (revision: number): void => {

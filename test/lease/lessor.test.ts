@@ -151,7 +151,7 @@ describe('Held time', () => {
     const early = lessor.grant(1n, 2);
     const late = lessor.grant(2n, 10);
     clock.timeMs += 2000;
-    lessor.hold();
+    lessor.pauseExpiry();
     clock.timeMs += 30_000;
     assert.deepEqual(
       [early, late].map((lease) => lessor.isExpired(lease)),
@@ -159,7 +159,7 @@ describe('Held time', () => {
     );
     assert.equal(lessor.remainingSeconds(late), 8);
     assert.equal(lessor.renew(2n), 10);
-    lessor.resume();
+    lessor.resumeExpiry();
     clock.timeMs += 9000;
     assert.deepEqual(expiredIds(lessor), [1n]);
     clock.timeMs += 1000;

@@ -8,7 +8,7 @@ import {
   storageVersionFor,
 } from '../../src/server/state/cluster-version.js';
 import { DowngradeState } from '../../src/server/state/downgrade-state.js';
-import { announcedVersion } from '../../src/server/state/releases.js';
+import { reportedVersion } from '../../src/server/state/releases.js';
 import { Downgrades, VersionMonitor } from '../../src/server/version/index.js';
 import { decideClusterVersion } from '../../src/server/version/version-decision.js';
 import { ManualClock } from '../support/manual-clock.js';
@@ -213,7 +213,7 @@ describe("The cluster's version", () => {
   });
 
   it('is what a member says it runs, if that is above its own', () => {
-    const versions = [undefined, '3.0.0', '3.6.0', '3.7.0', '3.8.0'].map(announcedVersion);
+    const versions = [undefined, '3.0.0', '3.6.0', '3.7.0', '3.8.0'].map(reportedVersion);
     assert.deepEqual(versions, ['3.7.1', '3.7.1', '3.7.1', '3.7.1', '3.8.0']);
   });
 });

@@ -287,7 +287,7 @@ export class SimMachine {
       ...(bucket && { backup: bucket.storageFor(life, isSpared) }),
       witness: records && { url: 's3://bucket/witness', records },
       random: seededRandom(dice.below(2 ** 32)),
-      announcer: new BlankPeerHandler((handler) => network.serve(handler)),
+      peerAnswers: new BlankPeerHandler((handler) => network.serve(handler)),
     };
   }
 

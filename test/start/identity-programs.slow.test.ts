@@ -30,7 +30,7 @@ test('a member without data notes who dials it, and at which address', async (co
   context.after(() => void server.close());
   await once(server, 'listening');
   const blank = new BlankPeerHandler((handler) => server.on('request', handler));
-  blank.announce({ clusterId: 5n, stage: 'blank', origin: '' });
+  blank.report({ clusterId: 5n, stage: 'blank', origin: '' });
   const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const caller = await TestMember.start(1n, context);
   caller.transport.addPeer(2n, [`http://${host}`]);

@@ -32,7 +32,7 @@ export interface TurnMember {
  * With very many watchers, the streams are spread over several turns, so that writes can continue.
  * Events of these writes are added to the responses that are not sent yet.
  */
-export class WatchTurn {
+export class EventBatcher {
   #root = EventRun.empty();
   /** The streams being processed, from `#at` on, and those that were added since. */
   #members: TurnMember[] = [];
@@ -84,7 +84,7 @@ export class WatchTurn {
 
 export interface OutboxDependencies {
   readonly headers: ResponseHeaders;
-  readonly turn: WatchTurn;
+  readonly turn: EventBatcher;
   /** Sends a message to the stream's client; returns false if the client reads too slowly. */
   readonly write: (message: Message) => boolean;
   /** Called with a watcher whose events could not be sent. */

@@ -20,7 +20,7 @@ import type {
 import type { Limits } from '../limits/limits.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { toStreamError } from '../rpc.js';
-import { WatchOutbox, WatchTurn } from './watch-outbox.js';
+import { EventBatcher, WatchOutbox } from './watch-outbox.js';
 import { encodeWatchResponse, type WatchResponseFields } from './watch-responses.js';
 
 /** Fragments may exceed the maximum request size by this much. */
@@ -33,7 +33,7 @@ export function watchMethods(
   clock: Clock,
   allowance: Limits['watches'],
 ): RpcMethod[] {
-  const turn = new WatchTurn(clock);
+  const turn = new EventBatcher(clock);
   const open = new Set<WatchCall>();
   const closed = (call: WatchCall): void => void open.delete(call);
   server.auth.observe({
@@ -74,7 +74,7 @@ class WatchCall implements StreamReceiver, WatchSink {
   constructor(
     server: KvorumServer,
     headers: ResponseHeaders,
-    turn: WatchTurn,
+    turn: EventBatcher,
     allowance: Limits['watches'],
     call: StreamCall,
     onClosed: (call: WatchCall) => void,

@@ -12,7 +12,7 @@ import {
   namesIn,
 } from './files.js';
 import { MEMBER_COMMON_NAME } from './holders.js';
-import type { Write } from './writes.js';
+import type { FileWrite } from './writes.js';
 
 const OWN_NAMES = ['ca.crt', 'tls.crt', 'tls.key'];
 const KEY_OR_CERTIFICATE = /\.(?:key|crt|pem|cer|cert)$/i;
@@ -34,7 +34,7 @@ export function caCopyFor(
   directory: string,
   name: string,
   ca: Ca,
-): { certificates: X509Certificate[]; warnings: string[]; replaced?: Write } {
+): { certificates: X509Certificate[]; warnings: string[]; replaced?: FileWrite } {
   const home = join(directory, name);
   const { caFile } = filesOf(directory, name);
   const inner = caFilesIn(home);

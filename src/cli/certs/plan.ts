@@ -36,7 +36,7 @@ import {
 import { caFilesIn, certificatesIn, checkDirectory, filesOf, isPresent, namesIn } from './files.js';
 import { type Holder, itemsOf, MEMBER_COMMON_NAME } from './holders.js';
 import { caCopyFor, warningsOfCreation, warningsOfRenewal } from './neighbours.js';
-import type { Write } from './writes.js';
+import type { FileWrite } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
 /** Commands on a member's own machine connect through these addresses. */
@@ -52,7 +52,7 @@ export interface Outcome {
 
 /** The methods throw an Error with advice if the files do not allow what is asked. */
 export class CertificatePlan {
-  readonly writes: Write[] = [];
+  readonly writes: FileWrite[] = [];
   readonly outcomes: Outcome[] = [];
   readonly warnings = new Set<string>();
   readonly caKeyFile: string;

@@ -7,7 +7,7 @@ import { hasCode, nodeDisk, syncFile } from '../../storage/disk.js';
 import { isPresent } from './files.js';
 
 /** One file to write. A key is only for its owner, and never replaces a file. */
-export interface Write {
+export interface FileWrite {
   readonly path: string;
   readonly text: string;
   readonly isKey: boolean;
@@ -30,7 +30,7 @@ export const isSystemError = (error: unknown): boolean =>
  * Writes the files in their order. Each appears whole or not at all, for a member that reloads it
  * and after a crash. Returns the keys that the file system lets others read.
  */
-export async function writeAll(writes: readonly Write[]): Promise<string[]> {
+export async function writeAll(writes: readonly FileWrite[]): Promise<string[]> {
   // A renewal should not stop halfway at a directory of another user.
   for (const { path } of writes) {
     const [existing = '.'] = directoriesDownTo(dirname(path));
@@ -54,7 +54,7 @@ const failureOf =
     throw new Error(`cannot write ${path}: ${reason}`, { cause });
   };
 
-async function write({ path, text, isKey }: Write): Promise<void> {
+async function write({ path, text, isKey }: FileWrite): Promise<void> {
   const directory = dirname(path);
   for (const each of directoriesDownTo(directory)) await nodeDisk.makeDirectory(each);
   // Temporary files of a killed run may contain a key.

@@ -1,5 +1,5 @@
 import { formatId } from '../../membership/index.js';
-import { AlarmType, announcedVersion, type KvorumServer, requestName } from '../../server/index.js';
+import { AlarmType, type KvorumServer, reportedVersion, requestName } from '../../server/index.js';
 import {
   counter,
   counters,
@@ -59,7 +59,7 @@ function identity(server: KvorumServer, features: readonly FeatureState[]): Fami
   const { cluster } = server;
   return [
     info('etcd_server_version', 'The server version, as a label.', () => ({
-      server_version: announcedVersion(cluster.version),
+      server_version: reportedVersion(cluster.version),
     })),
     info('etcd_server_go_version', 'The version of the runtime, as a label.', () => ({
       server_go_version: `node ${process.version}`,

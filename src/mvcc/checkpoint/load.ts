@@ -4,9 +4,11 @@ import { KeyTree } from '../key-index/key-tree.js';
 import type { CheckpointStore } from '../types.js';
 import { type CheckpointHeader, decodeHeader, IndexDecoder } from './format.js';
 
-/** The revisions of the last compactions that began to remove records, and that finished; -1: none. */
+/** Each field is a compaction's revision, or -1 if there has been none. */
 export interface Compactions {
+  /** The last compaction that has begun to remove records. */
   readonly removing: number;
+  /** The last one that has removed all of them. */
   readonly finished: number;
 }
 

@@ -3,8 +3,8 @@ import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
 import type { KeySpace } from '../key-space.js';
 import type { RecordStore, WatchRequest, WatchSink, WatchStream } from '../types.js';
-import { Announcer, type RevisionChanges } from './announcer.js';
 import { CatchUp } from './catch-up.js';
+import { Notifier, type RevisionChanges } from './notifier.js';
 import type { PassOptions } from './pass.js';
 import { ProgressTimer } from './progress-timer.js';
 import { ReadProgress } from './read-progress.js';
@@ -42,7 +42,7 @@ export class WatchHub implements StreamHub {
   private readonly readProgress = new ReadProgress();
   private readonly streams = new Set<HubStream>();
   private readonly synced = new WatcherGroup();
-  private readonly announcer: Announcer;
+  private readonly notifier: Notifier;
   private unsyncedCount = 0;
   private watcherCount = 0;
   private isSuspended = false;
@@ -62,7 +62,7 @@ export class WatchHub implements StreamHub {
       onCompacted: (watcher) => this.reportCompacted(watcher),
       onFailed: (watcher) => this.reportFailed(watcher),
     });
-    this.announcer = new Announcer({
+    this.notifier = new Notifier({
       space,
       synced: this.synced,
       clock,
@@ -92,8 +92,8 @@ export class WatchHub implements StreamHub {
    * too many events are waiting, and no more changes should be made until it resolves.
    */
   notify(changes: RevisionChanges): Promise<void> | undefined {
-    this.announcer.announce(changes);
-    return this.announcer.backpressure;
+    this.notifier.notify(changes);
+    return this.notifier.backpressure;
   }
 
   /** See {@link ReadProgress}. */
@@ -150,7 +150,7 @@ export class WatchHub implements StreamHub {
 
   /** Whether some events have not yet been sent to watchers that are up to date. */
   get isNotifying(): boolean {
-    return this.announcer.unsentRevision !== undefined;
+    return this.notifier.unsentRevision !== undefined;
   }
 
   // Changes of a watcher's state.
@@ -209,8 +209,8 @@ export class WatchHub implements StreamHub {
   suspend(): void {
     this.isSuspended = true;
     this.catchUp.clear();
-    const next = this.announcer.unsentRevision ?? this.space.revision + 1;
-    this.announcer.clear();
+    const next = this.notifier.unsentRevision ?? this.space.revision + 1;
+    this.notifier.clear();
     for (const watcher of [...this.synced]) {
       this.synced.remove(watcher);
       watcher.batch.clear();

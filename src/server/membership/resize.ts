@@ -46,7 +46,7 @@ export async function resizeCluster(
     const problems = await attempt(options, dependencies);
     if (problems.length === 0 || size === present.length) return problems;
     if (clock.nowMs() >= endMs) {
-      await announce(present, { ...options, size: present.length }, dependencies);
+      await sendSize(present, { ...options, size: present.length }, dependencies);
       const refusal = `the size stays ${present.length}, since ${size} is not safe now`;
       throw new ResizeError(`${refusal}: ${problems.join('; ')}`);
     }
@@ -75,7 +75,7 @@ async function attempt(options: ResizeOptions, dependencies: Dependencies): Prom
   if (size >= present.length) {
     // It is enough if one member stores the size. This needs no quorum, because the returning
     // members may be needed for one.
-    const failed = await announce(answering, options, dependencies);
+    const failed = await sendSize(answering, options, dependencies);
     if (failed.length === answering.length) return [...problems, ...failed];
   }
   if (!removes) return [];
@@ -91,7 +91,7 @@ async function attempt(options: ResizeOptions, dependencies: Dependencies): Prom
 }
 
 /** Returns a problem for each member that has not stored the size. */
-async function announce(
+async function sendSize(
   members: readonly InitialMember[],
   options: ResizeOptions,
   { queries }: Dependencies,

@@ -31,7 +31,7 @@ export interface DiskMonitorDependencies {
   readonly logger: Logger;
   readonly wal: Writer;
   readonly backend: Writer;
-  readonly lessor: Pick<Lessor, 'hold' | 'resume'>;
+  readonly lessor: Pick<Lessor, 'pauseExpiry' | 'resumeExpiry'>;
   readonly cluster: Pick<Cluster, 'votingMembers'>;
   readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
   /** Is told at each tick whether a write has lasted since the one before. */
@@ -133,8 +133,8 @@ export class DiskMonitor {
     metrics.storeHungMs = this.#store.tick(clock.nowMs(), logger);
     const [logHangs, hangs] = [metrics.logHungMs > 0, diskHangs(metrics)];
     if (hangs !== hung) driver.allowCampaigns(!hangs, 'disk hangs');
-    if (logHangs && !logHung) lessor.hold();
-    if (logHung && !logHangs) lessor.resume();
+    if (logHangs && !logHung) lessor.pauseExpiry();
+    if (logHung && !logHangs) lessor.resumeExpiry();
     if (hangs && driver.isLeader) this.#releaseLeadership(logHangs);
     if (!hangs) {
       this.#offers = { count: 0, ticksToNext: 0, committedIndex: 0 };

@@ -15,7 +15,7 @@ import { encodeInBothForms, type KindWithLegacyForm } from './legacy-entries.js'
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';
-import type { ClientCall, Write, WriteRoom } from './write-room.js';
+import type { ClientCall, PendingWrite, WriteRoom } from './write-room.js';
 
 /** Called once with the result of a request, or with the error. */
 export type ProposalCallback = (error: Error | null, result: ApplyResult | undefined) => void;
@@ -267,7 +267,7 @@ export class Proposals {
   /** Returns whether Raft has taken them at once. */
   #proposeOrOffer(
     entries: readonly Uint8Array[],
-    writeOf: (entry: Uint8Array, at: number) => Write,
+    writeOf: (entry: Uint8Array, at: number) => PendingWrite,
   ): boolean {
     const { driver, writes } = this.#dependencies;
     if (writes === undefined) driver.propose(entries);
@@ -278,7 +278,7 @@ export class Proposals {
     return true;
   }
 
-  #writeOf(pending: PendingRequest): Write {
+  #writeOf(pending: PendingRequest): PendingWrite {
     return {
       entry: pending.entry,
       untilMs: pending.startMs + this.#options.timeoutMs,

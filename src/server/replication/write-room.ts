@@ -4,7 +4,7 @@ export interface ClientCall {
 }
 
 /** An entry that is not in the log yet. */
-export interface Write {
+export interface PendingWrite {
   readonly entry: Uint8Array;
   /** It waits no longer than this, on the monotonic clock. */
   readonly untilMs: number;
@@ -22,5 +22,5 @@ export interface WriteRoom {
   /** Calls `propose` and returns true if all of them have room. */
   ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean;
   /** Proposes each write as soon as it has room, or refuses it. */
-  offer(writes: readonly Write[]): void;
+  offer(writes: readonly PendingWrite[]): void;
 }

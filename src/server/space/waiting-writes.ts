@@ -4,7 +4,7 @@ import { ProposalDroppedError } from '../../raft/index.js';
 import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
 import { MAX_BATCH_BYTES } from '../replication/proposals.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
-import type { Write, WriteRoom } from '../replication/write-room.js';
+import type { PendingWrite, WriteRoom } from '../replication/write-room.js';
 import { type Alarms, AlarmType } from '../state/alarms.js';
 import type { DiskRoom } from './disk-room.js';
 import type { Cost } from './entry-cost.js';
@@ -21,7 +21,7 @@ export interface WaitingWritesDependencies {
 
 /** The cluster's room for puts, which are refused while there is an explanation. That may change between two checks. */
 type Verdict = { readonly lacksQuorum: boolean; readonly explanation?: string | undefined };
-type PricedWrite = Write & { readonly cost: Cost };
+type PricedWrite = PendingWrite & { readonly cost: Cost };
 
 /**
  * Writes for which the leader has no room wait here, in the order of their arrival at any member. They are not in the
@@ -55,7 +55,7 @@ export class WaitingWrites implements WriteRoom {
     return true;
   }
 
-  offer(writes: readonly Write[]): void {
+  offer(writes: readonly PendingWrite[]): void {
     const { room } = this.#dependencies;
     this.#sort(writes.map((write) => ({ ...write, cost: room.costOf([write.entry]) })));
     room.onStale();

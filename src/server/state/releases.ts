@@ -69,7 +69,7 @@ export function supports(
  * The release that this member claims to run. In a newer cluster, it claims that cluster's version: etcd
  * refuses a downgrade if a member already seems to be older.
  */
-export function announcedVersion(clusterVersion: string | undefined): string {
+export function reportedVersion(clusterVersion: string | undefined): string {
   const cluster = clusterVersion === undefined ? undefined : parseVersion(clusterVersion);
   const own = parseVersion(SERVER_VERSION);
   const isNewer = cluster !== undefined && own !== undefined && compareMinor(cluster, own) > 0;

@@ -7,7 +7,7 @@ import type { EtcdRollback } from '../etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { DowngradeState } from '../state/downgrade-state.js';
-import { announcedVersion } from '../state/releases.js';
+import { reportedVersion } from '../state/releases.js';
 import { decideClusterVersion, isDowngradeDone } from './version-decision.js';
 
 /** How often the leader asks the members for their versions. */
@@ -124,7 +124,7 @@ export class VersionMonitor {
   get #isSettled(): boolean {
     const { version: clusterVersion } = this.#dependencies.cluster;
     const { info: downgrade } = this.#dependencies.downgrade;
-    const facts = { clusterVersion, downgrade, serverVersions: [announcedVersion(clusterVersion)] };
+    const facts = { clusterVersion, downgrade, serverVersions: [reportedVersion(clusterVersion)] };
     return !downgrade.enabled && decideClusterVersion(facts).kind === 'keep';
   }
 
@@ -148,7 +148,7 @@ export class VersionMonitor {
     const { cluster } = this.#dependencies;
     const others = cluster.membersExcept(this.#options.localId);
     const answers = await Promise.all(others.map((peer) => this.#ask(peer)));
-    return [announcedVersion(cluster.version), ...answers];
+    return [reportedVersion(cluster.version), ...answers];
   }
 
   async #ask(peer: Member): Promise<string | undefined> {

@@ -35,7 +35,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
           return state.writingSinceMs;
         },
       },
-      lessor: { hold: () => note('hold leases'), resume: () => note('leases go on') },
+      lessor: { pauseExpiry: () => note('hold leases'), resumeExpiry: () => note('leases go on') },
       metrics,
       backend,
       backlog: { tick() {} },

@@ -1,9 +1,9 @@
 /** Bugs of who hears of which change, also after compactions. */
 import type { WatchSink } from '../../../src/mvcc/index.js';
 import { KeyEntry } from '../../../src/mvcc/key-index/key-entry.js';
-import { Announcer } from '../../../src/mvcc/watch/announcer.js';
 import { CatchUp } from '../../../src/mvcc/watch/catch-up.js';
 import { WatchHub } from '../../../src/mvcc/watch/hub.js';
+import { Notifier } from '../../../src/mvcc/watch/notifier.js';
 import { ProgressTimer } from '../../../src/mvcc/watch/progress-timer.js';
 import { HubStream, type StreamHub } from '../../../src/mvcc/watch/stream.js';
 import { Watcher, type WatcherOwner } from '../../../src/mvcc/watch/watcher.js';
@@ -13,7 +13,7 @@ import { instead, methodOf, type PlantedBug } from './plant.js';
 const makeUnsynced = methodOf(WatchHub.prototype, 'makeUnsynced');
 const suspend = methodOf(WatchHub.prototype, 'suspend');
 const { deadCount } = KeyEntry.prototype;
-const { announce } = Announcer.prototype;
+const { notify } = Notifier.prototype;
 const { wants } = Watcher.prototype;
 const { reportProgressToReader } = WatchHub.prototype;
 
@@ -56,15 +56,15 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: WATCHES,
   },
   'a transaction is told twice': {
-    plant: instead(Announcer.prototype, 'announce', {
-      value(this: Announcer, ...[changes]: Parameters<typeof announce>) {
+    plant: instead(Notifier.prototype, 'notify', {
+      value(this: Notifier, ...[changes]: Parameters<typeof notify>) {
         const { revision, listedChanges = [], changedSpan } = changes;
         const twice = {
           revision,
           listedChanges: [...listedChanges, ...listedChanges],
           changedSpan,
         };
-        announce.call(this, listedChanges.length > 1 ? twice : changes);
+        notify.call(this, listedChanges.length > 1 ? twice : changes);
       },
     }),
     bias: WATCHES,

@@ -7,7 +7,7 @@ import { isSerializable } from './get.js';
 import { promoteWhenInSync } from './learner.js';
 import { connectForChange } from './member-endpoint.js';
 import {
-  announce,
+  addAndShow,
   badArguments,
   checkUrls,
   PEER_URLS,
@@ -59,7 +59,7 @@ const add: Command = {
     const isLearner = invocation.options.boolean('learner') || isPromoted;
     const connection = await connectForChange(session);
     checkUrls(urls);
-    const id = await announce(session, connection, { name, urls, isLearner });
+    const id = await addAndShow(session, connection, { name, urls, isLearner });
     if (isPromoted) await promoteAndReport(session, connection, id);
   },
 };

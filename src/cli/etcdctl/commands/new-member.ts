@@ -45,7 +45,7 @@ function startSettings(name: string, urls: string, id: bigint, members: readonly
 }
 
 /** Adds a member and shows the settings with which it must be started; returns its id. */
-export async function announce(
+export async function addAndShow(
   session: Session,
   connection: Connection,
   { name, urls, isLearner }: { name: string; urls: readonly string[]; isLearner: boolean },

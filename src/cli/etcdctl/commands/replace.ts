@@ -7,7 +7,7 @@ import type { Session } from '../session.js';
 import { whenHealthy } from './learner.js';
 import { connectToAnother } from './member-endpoint.js';
 import {
-  announce,
+  addAndShow,
   badArguments,
   checkUrls,
   PEER_URLS,
@@ -95,7 +95,9 @@ async function addReplacement(
   { name, urls }: { readonly name: string; readonly urls: readonly string[] },
 ): Promise<bigint> {
   try {
-    return await whenHealthy(() => announce(session, connection, { name, urls, isLearner: true }));
+    return await whenHealthy(() =>
+      addAndShow(session, connection, { name, urls, isLearner: true }),
+    );
   } catch (error) {
     const command = `member add ${name} --auto-promote --peer-urls=${urls.join(',')}`;
     throw new CommandError(

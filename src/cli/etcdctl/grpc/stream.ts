@@ -99,7 +99,7 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
       this.#finish(errorOfTrailers(fields) ?? cut);
       return;
     }
-    // These announce an answer that is still to come.
+    // These precede an answer that is still to come.
     if (fields.get(':status')?.startsWith('1')) return;
     this.#foreign ??= ForeignAnswer.of(fields);
     this.#reader.encoding = fields.get('grpc-encoding') ?? 'identity';

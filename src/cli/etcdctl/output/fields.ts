@@ -8,14 +8,14 @@ import type {
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 import { formatLeaseId } from './rows.js';
 
 type LeaseResult = Extract<Result, { kind: `lease${string}` }>;
 
 /** `--write-out=fields`: one `"Name" : value` per line. */
-export function writeFields(result: Result, hex: boolean, write: Write): void {
+export function writeFields(result: Result, hex: boolean, write: WritePiece): void {
   new FieldWriter(hex, write).result(result);
 }
 
@@ -23,10 +23,10 @@ const unsupported = (): CommandError =>
   new CommandError(EXIT.badFeature, 'fields not supported as output format');
 
 class FieldWriter {
-  readonly #write: Write;
+  readonly #write: WritePiece;
   readonly #hex: boolean;
 
-  constructor(hex: boolean, write: Write) {
+  constructor(hex: boolean, write: WritePiece) {
     this.#write = write;
     this.#hex = hex;
   }

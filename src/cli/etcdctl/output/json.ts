@@ -13,13 +13,13 @@ import type {
 } from '../../../proto/generated/etcdserverpb.js';
 import type { Event, KeyValue } from '../../../proto/generated/mvccpb.js';
 import { type GoJson, omitEmpty, writeGoJson } from './go-json.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 
 type Fields = { readonly [key: string]: GoJson };
 
 /** `--write-out=json`: one line, with the same names and order as in etcdctl. */
-export function writeJson(result: Result, hex: boolean, write: Write): void {
+export function writeJson(result: Result, hex: boolean, write: WritePiece): void {
   writeGoJson(convert(result, hex), write);
   write('\n');
 }

@@ -1,13 +1,13 @@
 import { bytesOfText } from '../../../base/byte-text.js';
 
 /** Takes the next piece of the output. No printer builds the whole: a string cannot be longer than 512 MiB. */
-export type Write = (piece: Uint8Array | string) => void;
+export type WritePiece = (piece: Uint8Array | string) => void;
 
 /** What a pipe holds on Linux. Smaller writes cost more system calls, larger ones only memory. */
 export const BLOCK_BYTES = 64 * 1024;
 
 /** Gives what `produce` writes to `write` in blocks. `write` waits for a slow reader, and so `produce` does. */
-export function writeInBlocks(write: Write, produce: (write: Write) => void): void {
+export function writeInBlocks(write: WritePiece, produce: (write: WritePiece) => void): void {
   let pieces: Uint8Array[] = [];
   let text = '';
   let length = 0;

@@ -1,9 +1,9 @@
 import { CommandError, EXIT } from '../../framework/exit.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 
 /** Writes a result in one format. */
-export type Printer = (result: Result, write: Write) => void;
+export type Printer = (result: Result, write: WritePiece) => void;
 
 /**
  * The printer for the format of `--write-out`. Only that one is loaded.

@@ -10,11 +10,11 @@ import {
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 
 /** `--write-out=protobuf`: the encoded response. Responses about leases show only their header. */
-export function writeProtobuf(result: Result, write: Write): void {
+export function writeProtobuf(result: Result, write: WritePiece): void {
   if (result.kind !== 'get') {
     write(encode(result));
     return;

@@ -2,7 +2,7 @@ import { textOfBytes } from '../../../base/byte-text.js';
 import type { TxnResponse } from '../../../proto/generated/etcdserverpb.js';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 import { formatLeaseId, hashRows, memberRows, statusRows } from './rows.js';
 
@@ -21,10 +21,10 @@ function hexEscaped(bytes: Buffer): Buffer {
 
 /** Writes lines; keys and values are bytes and need not be text. */
 class Lines {
-  readonly verbatim: Write;
+  readonly verbatim: WritePiece;
   readonly #hex: boolean;
 
-  constructor(hex: boolean, write: Write) {
+  constructor(hex: boolean, write: WritePiece) {
     this.#hex = hex;
     this.verbatim = write;
   }
@@ -47,7 +47,7 @@ class Lines {
 const paddedId = (id = 0n): string => id.toString(16).padStart(16, ' ');
 
 /** `--write-out=simple`: output for people. */
-export function writeSimple(result: Result, hex: boolean, output: Write): void {
+export function writeSimple(result: Result, hex: boolean, output: WritePiece): void {
   write(result, new Lines(hex, output));
 }
 

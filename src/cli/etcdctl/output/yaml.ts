@@ -3,11 +3,11 @@ import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { ObjectChoices } from '../object-options.js';
 import { quoteVisibly } from './columns.js';
-import type { Write } from './pieces.js';
+import type { WritePiece } from './pieces.js';
 import type { Result } from './result.js';
 
 /** `--write-out=yaml`: a document for each key, with Kubernetes objects as in `kubectl get -o yaml`. */
-export function writeYaml(result: Result, write: Write): void {
+export function writeYaml(result: Result, write: WritePiece): void {
   switch (result.kind) {
     case 'get': {
       const { response, objects } = result;

@@ -54,7 +54,7 @@ export class ClientWatch {
   source: EventSource | undefined = undefined;
   /** 0: from now on. */
   readonly startRevision: number;
-  #isAnnounced = false;
+  #isCreated = false;
   /**
    * The revision in the last answer to the client's progress requests. It does not change `position`: etcd
    * before 3.4.25 and 3.5.8 may send events after an answer that includes them.
@@ -71,13 +71,13 @@ export class ClientWatch {
   }
 
   /** Whether a member has accepted the watch, and the client has been told so. */
-  get isAnnounced(): boolean {
-    return this.#isAnnounced;
+  get isCreated(): boolean {
+    return this.#isCreated;
   }
 
-  announce(header: ResponseHeader | undefined): void {
-    if (this.#isAnnounced) return;
-    this.#isAnnounced = true;
+  reportCreated(header: ResponseHeader | undefined): void {
+    if (this.#isCreated) return;
+    this.#isCreated = true;
     this.position ??= header?.revision ?? 0;
     this.#respond({ header, watchId: this.id, created: true });
     this.stream.watchCreated(this);
@@ -125,7 +125,7 @@ export class ClientWatch {
 
   refuse(header: ResponseHeader | undefined, refusal: Refusal): void {
     const { compactRevision, cancelReason } = refusal;
-    const start = this.#isAnnounced ? { watchId: this.id } : { watchId: -1n, created: true };
+    const start = this.#isCreated ? { watchId: this.id } : { watchId: -1n, created: true };
     this.#respond({ header, ...start, canceled: true, compactRevision, cancelReason });
     this.stream.ended(this);
   }

@@ -143,7 +143,7 @@ export class Feed implements EventSource, EventKeeper {
   add(watch: ClientWatch): void {
     watch.source = this;
     this.watches.add(watch);
-    if (this.#header !== undefined) watch.announce(this.#header);
+    if (this.#header !== undefined) watch.reportCreated(this.#header);
     this.catchUp(watch);
   }
 
@@ -298,7 +298,7 @@ export class Feed implements EventSource, EventKeeper {
       // Often only the feed needed the compacted revisions: it has had no events for a long time, or other
       // clients than this one are behind.
       if (compactRevision > 0 && watch.skipCompacted(compactRevision)) this.#owner.place(watch);
-      else if (wantsLogin && watch.isAnnounced) {
+      else if (wantsLogin && watch.isCreated) {
         watch.stream.fail(new RpcError(GrpcCode.unavailable, cancelReason));
       } else watch.refuse(header, response);
     }
@@ -308,7 +308,7 @@ export class Feed implements EventSource, EventKeeper {
     this.#position ??= header.revision;
     this.#floor ??= header.revision;
     this.#isCaughtUp = this.#position >= header.revision;
-    for (const watch of this.watches) watch.announce(header);
+    for (const watch of this.watches) watch.reportCreated(header);
     this.#checkCatchUp();
     this.adjustFlow();
   }

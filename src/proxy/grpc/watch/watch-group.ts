@@ -42,7 +42,7 @@ export class WatchGroup implements FeedOwner {
     const former = watch.source;
     // A member must check each new watch, because permissions may have changed, or the login may have
     // expired, since the other watches started.
-    const isShared = watch.isAnnounced && this.#main?.covers(watch.position) === true;
+    const isShared = watch.isCreated && this.#main?.covers(watch.position) === true;
     const feed = isShared && this.#main !== undefined ? this.#main : this.#open(watch);
     feed.add(watch);
     former?.remove(watch);

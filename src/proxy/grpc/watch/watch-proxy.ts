@@ -222,7 +222,7 @@ class ClientWatches implements StreamReceiver, ClientStream {
     if (lowest === undefined || this.isBlocked) return;
     if (watches.some(({ startRevision }) => startRevision > lowest.revision)) return;
     if (watches.every(({ position = 0 }) => position <= lowest.revision)) {
-      for (const watch of watches) if (watch.isAnnounced) watch.progressTold(lowest.revision);
+      for (const watch of watches) if (watch.isCreated) watch.progressTold(lowest.revision);
       this.write(WatchResponse.encode({ header: lowest, watchId: -1n }));
       return;
     }

@@ -7,7 +7,7 @@ import type {
 } from '../../../proto/generated/etcdserverpb.js';
 import { leaseGrantCost } from '../../state/quota.js';
 import { type ApplyContext, type Change, KEYS_PER_TURN } from '../change.js';
-import { commitInTurns, commitWrites, deletion, type Write } from './writes.js';
+import { commitInTurns, commitWrites, deletion, type TxnWrite } from './writes.js';
 
 /** @throws EtcdError LeaseNotFound (id 0), LeaseTTLTooLarge, LeaseExist */
 export function decideLeaseGrant(context: ApplyContext, request: LeaseGrantRequest): Change {
@@ -40,7 +40,7 @@ export function decideLeaseRevoke(context: ApplyContext, id: bigint): Change | P
   );
 }
 
-function revocation(context: ApplyContext, id: bigint, deletions: readonly Write[]): Change {
+function revocation(context: ApplyContext, id: bigint, deletions: readonly TxnWrite[]): Change {
   const { lessor, store } = context;
   return {
     exceedsQuota: false,
@@ -58,7 +58,7 @@ function revocation(context: ApplyContext, id: bigint, deletions: readonly Write
   };
 }
 
-function largeRevocation(context: ApplyContext, id: bigint, deletions: Iterable<Write>): Change {
+function largeRevocation(context: ApplyContext, id: bigint, deletions: Iterable<TxnWrite>): Change {
   const { lessor, store } = context;
   return {
     exceedsQuota: false,
@@ -73,10 +73,10 @@ function compareBytewise(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-const deletionOf = (key: string): Write => deletion(key, '');
+const deletionOf = (key: string): TxnWrite => deletion(key, '');
 
 /** One at a time: all of them together would take more memory than the keys do in the index. */
-function* deletionsOf(keys: readonly string[], order: Uint32Array): Generator<Write, void> {
+function* deletionsOf(keys: readonly string[], order: Uint32Array): Generator<TxnWrite, void> {
   for (const index of order) yield deletionOf(keys[index] as string);
 }
 

@@ -13,7 +13,7 @@ import type { TxnTrace } from '../../kv/trace.js';
 import { txnCost } from '../../state/quota.js';
 import type { ApplyContext, Change } from '../change.js';
 import { checkLease } from './kv.js';
-import { commitWrites, deletion, newTrace, reading, type Write } from './writes.js';
+import { commitWrites, deletion, newTrace, reading, type TxnWrite } from './writes.js';
 
 /**
  * Decides a transaction: determines which branches run, and checks that all of their operations are possible.
@@ -43,7 +43,7 @@ function planTxn(context: ApplyContext, request: TxnRequest, path: TxnPath): Cha
  * the transaction and the changes of earlier operations.
  */
 class TxnPlan {
-  readonly writes: Write[] = [];
+  readonly writes: TxnWrite[] = [];
   readonly #context: ApplyContext;
   readonly #deleted = new DeletedKeys();
 
@@ -74,7 +74,7 @@ class TxnPlan {
     return { succeeded: path.succeeded, ops };
   }
 
-  #put(request: PutRequest, trace: Write['trace']): Write {
+  #put(request: PutRequest, trace: TxnWrite['trace']): TxnWrite {
     const key = latin1Of(request.key);
     const { value, lease } = this.#contentOf(request, key);
     // (etcd 3.7.1 detects this only in the middle of the transaction, and panics.)
@@ -88,7 +88,7 @@ class TxnPlan {
    * As with a single put, but an existing value is read only when it is written, because all of them may be
    * large.
    */
-  #contentOf(request: PutRequest, key: string): Pick<Write, 'value' | 'lease'> {
+  #contentOf(request: PutRequest, key: string): Pick<TxnWrite, 'value' | 'lease'> {
     checkLease(this.#context, request);
     const { ignoreValue, ignoreLease } = request;
     if (!ignoreValue && !ignoreLease) return request;
@@ -100,7 +100,7 @@ class TxnPlan {
     };
   }
 
-  #delete(request: DeleteRangeRequest, trace: Write['trace']): Write {
+  #delete(request: DeleteRangeRequest, trace: TxnWrite['trace']): TxnWrite {
     const key = latin1Of(request.key);
     const end = latin1Of(request.rangeEnd);
     this.#deleted.add(key, end);

@@ -6,7 +6,7 @@ import type { OpTrace, TxnTrace } from '../../kv/trace.js';
 import { type ApplyContext, KEYS_PER_TURN } from '../change.js';
 
 /** One step of a transaction. Its result is stored in `trace`. */
-export interface Write {
+export interface TxnWrite {
   readonly kind: 'put' | 'delete' | 'nothing';
   readonly key: string;
   /** For a delete: the end of the range; empty for a single key. */
@@ -38,7 +38,7 @@ export function newTrace(): TraceDraft {
   return { changesBefore: 0, deleted: 0, nested: undefined };
 }
 
-export function deletion(key: string, end: string, trace = newTrace()): Write {
+export function deletion(key: string, end: string, trace = newTrace()): TxnWrite {
   return { kind: 'delete', key, end, value: NO_VALUE, lease: 0n, trace };
 }
 
@@ -46,7 +46,7 @@ export function deletion(key: string, end: string, trace = newTrace()): Write {
  * A read, which changes nothing. It is executed later, if a client waits for the result; only its position in
  * the transaction is stored.
  */
-export function reading(trace: TraceDraft): Write {
+export function reading(trace: TraceDraft): TxnWrite {
   return { kind: 'nothing', key: '', end: '', value: NO_VALUE, lease: 0n, trace };
 }
 
@@ -56,7 +56,7 @@ export function reading(trace: TraceDraft): Write {
  */
 export function commitWrites(
   context: ApplyContext,
-  writes: readonly Write[],
+  writes: readonly TxnWrite[],
 ): Promise<void> | undefined {
   const { store } = context;
   const isLarge = touchedKeys(context, writes) > KEYS_PER_TURN || keepsMany(writes);
@@ -67,7 +67,7 @@ export function commitWrites(
   return undefined;
 }
 
-function touchedKeys({ store }: ApplyContext, writes: readonly Write[]): number {
+function touchedKeys({ store }: ApplyContext, writes: readonly TxnWrite[]): number {
   let keys = writes.length;
   for (const { kind, key, end } of writes) {
     if (kind === 'delete' && end !== '') keys += store.countKeys(key, end);
@@ -75,14 +75,14 @@ function touchedKeys({ store }: ApplyContext, writes: readonly Write[]): number 
   return keys;
 }
 
-function keepsMany(writes: readonly Write[]): boolean {
+function keepsMany(writes: readonly TxnWrite[]): boolean {
   let kept = 0;
   for (const { value } of writes) if (value === undefined) kept++;
   return kept > MAX_KEPT_AT_ONCE;
 }
 
 /** Returns the number of written bytes. */
-function carryOut(store: MvccStore, transaction: WriteTransaction, write: Write): number {
+function carryOut(store: MvccStore, transaction: WriteTransaction, write: TxnWrite): number {
   const { kind, key, end, trace, lease } = write;
   trace.changesBefore = transaction.changes;
   if (kind === 'put') {
@@ -104,7 +104,7 @@ function keptValue(store: MvccStore, key: string): Uint8Array {
 /** Like {@link commitWrites}, for writes that are known to be many. It takes them one at a time. */
 export async function commitInTurns(
   { store, nextTurn }: ApplyContext,
-  writes: Iterable<Write>,
+  writes: Iterable<TxnWrite>,
 ): Promise<void> {
   const transaction = store.begin();
   let sinceTurn = 0;

@@ -74,7 +74,7 @@ export class DatabaseRemains {
     }
   }
 
-  /** @throws the error if it is no damage, such as a lack of permission */
+  /** Records the file as damaged. Rethrows an error that has another cause, such as a missing permission. */
   #note(name: string, error: unknown): void {
     if (!(error instanceof WireError) && !isUnreadable(error)) throw error;
     this.damagedFiles.add(name);

@@ -25,7 +25,7 @@ const MAX_GATHERED_BYTES = 64 << 20;
 /** Limit of old values read from disk for them, which takes a tenth of a second. */
 const MAX_FETCHES = 2000;
 
-export interface AnnouncerDependencies {
+export interface NotifierDependencies {
   readonly space: KeySpace;
   readonly synced: WatcherGroup;
   readonly clock: Clock;
@@ -57,9 +57,9 @@ function onlyOf(changes: ChangeList | undefined): KeyChange | undefined {
  * watchers or changes this takes several turns. Later changes wait meanwhile, so that each watcher gets its
  * events in order.
  */
-export class Announcer {
-  readonly #dependencies: AnnouncerDependencies;
-  /** The revisions that are being announced or wait for it. */
+export class Notifier {
+  readonly #dependencies: NotifierDependencies;
+  /** The revisions that are being sent or wait for it. */
   #waiting: RevisionChanges[] = [];
   #waitingChanges = 0;
   #workLeft = 0;
@@ -70,7 +70,7 @@ export class Announcer {
   /** Incremented by {@link clear}, which ends the work in progress. */
   #epoch = 0;
 
-  constructor(dependencies: AnnouncerDependencies) {
+  constructor(dependencies: NotifierDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -85,7 +85,7 @@ export class Announcer {
     return new Promise((resolve) => this.#backlogWaiters.push(resolve));
   }
 
-  announce({ revision, listedChanges, changedSpan }: RevisionChanges): void {
+  notify({ revision, listedChanges, changedSpan }: RevisionChanges): void {
     const { synced } = this.#dependencies;
     if (this.#waiting.length > 0) {
       this.#enqueue({ revision, listedChanges, changedSpan });
