@@ -63,6 +63,19 @@ test('a follower writes the backup, and all members tell how far behind it is', 
 test('a learner is defragmented', async (context) => {
   const cluster = await Cluster.start(context, { size: 1 });
   const learner = await cluster.add('learner', { isLearner: true });
+  const { client } = await cluster.waitForLeader();
+  // Less than a member frees by itself.
+  const valueBytes = 100_000;
+  for (let count = 0; count < 20; count++) await client.put('a', 'x'.repeat(valueBytes));
+  const revision = (await client.call(KV.methods.deleteRange, { key: Buffer.from('a') })).header
+    ?.revision;
+  await client.call(KV.methods.compact, { revision: revision ?? 0, physical: true });
+  const status = () => learner.client.call(Maintenance.methods.status, {});
+  await waitUntil('the compaction at the learner', async () => {
+    const { header, dbSizeInUse } = await status();
+    return header?.revision === revision && dbSizeInUse < valueBytes;
+  });
+  assert.ok((await status()).dbSize > 20 * valueBytes);
   await learner.client.call(Maintenance.methods.defragment, {});
-  await waitUntil('its end', () => learner.output.includes('finished defragment'));
+  await waitUntil('a smaller store', async () => (await status()).dbSize < 2 * valueBytes);
 });
