@@ -19,6 +19,9 @@ export function handleReceipt(
   { commit: index }: Message,
 ): void {
   if (!core.options.appliesAhead || index > core.log.lastIndex()) return;
+  // The follower has restarted. Without this probe the leader would go back to `match`, which may still be 0.
+  const isTakenBack = index < progress.received && progress.match < progress.received;
+  if (isTakenBack && progress.state === ProgressState.replicate) progress.becomeProbe();
   progress.received = index;
   if (progress.state === ProgressState.replicate) progress.inflights.receivedUpTo(index);
   else if (progress.state === ProgressState.probe && index > 0 && index >= progress.next - 1) {

@@ -58,4 +58,23 @@ describe('a leader', () => {
     const sent = node.step({ type: appendResponse, from: 2n, term: 1, ...rejection });
     assert.deepEqual(indexesIn(sent), [2, 3, 4, 5]);
   });
+
+  // From index 1 it would usually take a snapshot.
+  for (const isReported of [false, true]) {
+    it(`goes back only to the end of the log of a follower that has restarted without any acknowledgement (reported: ${isReported})`, () => {
+      const node = new LoneNode({ raft, terms: [1, 1, 1, 1] });
+      node.becomeLeader();
+      const reply = { from: 2n, term: node.raw.term };
+      node.step({ ...reply, type: heartbeatResponse, commit: 5 });
+      const afterRestart = node.step({ ...reply, type: heartbeatResponse, commit: 0 });
+      if (isReported) node.raw.reportUnreachable(2n);
+      const rejection = { reject: true, index: 5, rejectHint: 3, logTerm: 1 };
+      const sent = [
+        ...afterRestart,
+        ...node.step({ ...reply, type: appendResponse, ...rejection }),
+        ...node.step({ ...reply, type: heartbeatResponse, commit: 0 }),
+      ];
+      assert.deepEqual([...new Set(indexesIn(sent))], [4, 5]);
+    });
+  }
 });
