@@ -141,7 +141,7 @@ export function initialMember(id: Id): Member {
   };
 }
 
-export const entryOf = (term: number): Log => 'abcd'.charAt(term - 1);
+export const entryOf = (term: number): Log => String.fromCharCode(96 + term);
 
 /** Both cases of a letter have the same lowest five bits. */
 export const termAt = (log: Log, index = log.length): number =>
