@@ -34,7 +34,7 @@ const UNAUTHENTICATED = 16;
 /** Called when the user has to log in. */
 let refused: () => void = () => {};
 
-/** Kept for this tab, so that a reload is no logout. */
+/** Kept for this tab, so that a reload does not log out. */
 export const session = {
   whenRefused(listener: () => void): void {
     refused = listener;

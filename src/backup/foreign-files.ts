@@ -25,7 +25,7 @@ export interface ForeignFiles {
 }
 
 /**
- * Looks at all files of a storage that are no part of a backup.
+ * Looks at all files of a storage that are not part of a backup.
  * @throws the storage's error: a file that cannot be read may be anything
  */
 export async function findForeignFiles(storage: BackupStorage): Promise<ForeignFiles> {

@@ -63,7 +63,7 @@ function keep(path: string, { id }: Pipe, blocks: readonly Buffer[]): Buffer {
 const tooLarge = (path: string, limitBytes: number): RangeError =>
   new RangeError(`${path} has more than ${limitBytes} bytes`);
 
-/** The content of a pipe, of any size. Undefined if the path is no pipe. */
+/** The content of a pipe, of any size. Undefined if the path is not a pipe. */
 export function blocksOfPipe(path: string): AsyncIterable<Buffer> | undefined {
   const pipe = pipeAt(path);
   if (pipe === undefined) return undefined;
@@ -72,7 +72,7 @@ export function blocksOfPipe(path: string): AsyncIterable<Buffer> | undefined {
 }
 
 /**
- * The content of a small pipe, the same at each call. Undefined if the path is no pipe.
+ * The content of a small pipe, the same at each call. Undefined if the path is not a pipe.
  * @throws RangeError if it has more than `limitBytes`
  */
 export async function readPipe(path: string, limitBytes: number): Promise<Buffer | undefined> {

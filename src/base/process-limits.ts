@@ -34,7 +34,7 @@ export function availableMemoryBytes(): number {
 }
 
 /**
- * Node.js also knows limits that are no group's, but it misses those of parent groups, and mistakes
+ * Node.js also knows limits that belong to no group, but it misses those of parent groups, and mistakes
  * a reservation for a limit. Without any, it reports 0, nothing, or more than the machine has.
  */
 export function hardLimitBytes(group: GroupMemory, reportedBytes = 0): number {

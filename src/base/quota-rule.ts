@@ -32,7 +32,7 @@ export function formatRule({ maxBytes, writesPerSecond }: QuotaRule): string {
 /** @throws Error with the reason if the text is not a valid rule */
 export function parseRule(text: string): QuotaRule {
   const value: unknown = JSON.parse(text);
-  if (typeof value !== 'object' || value === null) throw new Error('it is no JSON object');
+  if (typeof value !== 'object' || value === null) throw new Error('it is not a JSON object');
   const limitOf = (name: string): number => {
     const limit: unknown = Reflect.get(value, name) ?? Number.POSITIVE_INFINITY;
     if (typeof limit === 'number' && limit >= 0) return limit;

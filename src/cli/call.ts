@@ -38,7 +38,7 @@ function parseRequest(type: MessageType, text: string): Buffer {
     return encodeJson(type, bytesOfText(text), true);
   } catch (error) {
     if (!(error instanceof JsonMessageError)) throw error;
-    throw badArguments(`the request is no JSON of ${type.name}: ${error.message}`);
+    throw badArguments(`the request is not JSON of ${type.name}: ${error.message}`);
   }
 }
 

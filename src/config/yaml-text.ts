@@ -46,7 +46,7 @@ function nextChange(text: string, from: number, { CST, Lexer }: typeof Yaml) {
       if (strict !== text.slice(offset, end)) return { start: offset, end, text: strict };
       done = end;
     }
-    // These three mark a place and are no part of the text.
+    // These three mark a place and are not part of the text.
     isScalar = token === CST.SCALAR;
     if (!isScalar && token !== CST.DOCUMENT && token !== CST.FLOW_END) offset += token.length;
   }

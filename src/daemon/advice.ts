@@ -3,7 +3,7 @@ import { causesOf, isNoSpace } from '../base/errors.js';
 import type { Config, ListenUrl, TlsConfig } from '../config/index.js';
 
 /** `df` may show space although no file can be created. */
-const DISK_FULL = 'the disk is full, or has no inodes left (df -i): make room';
+const DISK_FULL = 'the disk is full, or has no inodes left (df -i): free space';
 
 /**
  * Advice for a failed start: the flag or directory that causes the failure, and the next step. Undefined if

@@ -14,7 +14,7 @@ export const isLocalUrl = (url: string): boolean =>
   url.startsWith('unix') || LOOPBACK.test(url.replace(/^https?:\/\//, ''));
 
 const OPEN_PEER_PORT =
-  'authentication is enabled, but the peer port checks no certificates: whoever reaches it can read and change the store';
+  'authentication is enabled, but the peer port checks no certificates: anybody who reaches it can read and change the store';
 
 const isOpen = (served: ServedAddress, checksCertificates: boolean): boolean =>
   !isLocal(served) && !(served.isSecure && checksCertificates);

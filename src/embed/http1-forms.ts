@@ -1,6 +1,6 @@
 /**
  * Forms of HTTP/1 that Go's server takes and Node's does not. Health checks in images without curl write them with `echo`.
- * Node's lenient parser is no way out: it also takes the ambiguous bodies by which requests are smuggled past a proxy.
+ * Node's lenient parser does not help: it also takes the ambiguous bodies by which requests are smuggled past a proxy.
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -61,7 +61,7 @@ const STATUS_OF_ERROR: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
 };
 
-/** Ends a connection whose bytes are no request, as Node does. But what follows the last request is ignored, as in Go. */
+/** Ends a connection whose bytes are not a request, as Node does. But what follows the last request is ignored, as in Go. */
 export function refuseMalformed(
   { code = '' }: NodeJS.ErrnoException,
   socket: Socket,

@@ -99,7 +99,7 @@ export const CATALOG = {
   ),
   backup_failing: critical(
     'The location of the backup cannot be used',
-    'Check that --backup-url exists, has room and may be written. The backup then goes on by itself.',
+    'Check that --backup-url exists, has free space and may be written. The backup then goes on by itself.',
   ),
   backup_damaged: critical(
     'Files of the backup are missing or damaged',
@@ -124,7 +124,7 @@ export const CATALOG = {
   ),
   starting: warning('This member does not serve clients yet', 'If this lasts, read its log.'),
   members_down: warning(
-    'Not all members are reached',
+    'Some members are unreachable',
     'Start them, or fix the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
     'Start them, or fix the network.',
   ),
@@ -161,7 +161,7 @@ export const CATALOG = {
     QUORUM_FIRST,
   ),
   disk_low: warning(
-    'The disk has little room left',
+    'The disk has little free space',
     'Free space or enlarge the volume: a snapshot or a repair needs a second copy of the store.',
   ),
   disk_slow: warning(

@@ -54,7 +54,7 @@ const textsOf = (value: Value | undefined): string[] =>
 const idOf = (kind: Value | undefined, { uid, name }: Fields): string =>
   typeof uid === 'string' && uid !== '' ? uid : JSON.stringify([kind, name]);
 
-/** `opaque`: an object that is encrypted, or of an unknown kind. Undefined: the value is no object. */
+/** `opaque`: an object that is encrypted, or of an unknown kind. Undefined: the value is not an object. */
 export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined {
   const stored = readStoredValue(value);
   if (stored.is === 'encrypted' || stored.is === 'unreadable') return 'opaque';

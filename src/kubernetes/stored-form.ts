@@ -29,7 +29,7 @@ const KEY_ID_FIELD = 2;
 /** Kubernetes allows no longer id. */
 const MAX_KEY_ID_BYTES = 1024;
 
-/** Undefined if the value is no object, or a broken one. */
+/** Undefined if the value is not an object, or a broken one. */
 export function storedFormOf(value: Uint8Array): StoredForm | undefined {
   const stored = readStoredValue(value);
   if (stored.is === 'encrypted')

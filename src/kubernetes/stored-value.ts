@@ -47,7 +47,7 @@ export function readStoredValue(value: Uint8Array): StoredValue {
   if ('problem' in content) return unreadableFrame(content.problem);
   const stored = readPlain(content);
   if (stored.is === 'object' || stored.is === 'unreadable') return stored;
-  return unreadableFrame('its compressed data is no object');
+  return unreadableFrame('its compressed data is not an object');
 }
 
 /** An empty kind may be that of a Secret, so the value is masked under any key. */

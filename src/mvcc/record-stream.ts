@@ -237,7 +237,7 @@ export class RecordStream {
     if (view !== undefined) {
       for (const [at, stored] of wanted.entries()) found[at] ??= await view.get(stored);
     }
-    // A stream that has ended has no pin, so a missing record is no damage.
+    // A stream that has ended has no pin, so a missing record is not damage.
     if (this.#failure !== undefined) throw this.#failure;
     return wanted.map((stored, at) =>
       space.records.takeFetched(

@@ -180,7 +180,7 @@ export class ClusterQueries {
   }
 
   /**
-   * Asks the member at `url` to put a new learner in the place of this member. Returns all members.
+   * Asks the member at `url` to replace this member with a new learner. Returns all members.
    * @throws PeerRequestError (with the reason as body), PeerUrlError, or the system's error
    */
   async replaceMember(url: string, request: ReplacementRequest): Promise<ListedMember[]> {

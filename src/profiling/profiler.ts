@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { writeHeapSnapshot } from 'node:v8';
 import type { Clock } from '../base/clock.js';
 
-/** Whether a deleted file can be opened anew. Windows has no /dev/fd. */
+/** Whether a deleted file can be opened again. Windows has no /dev/fd. */
 const REOPENS_DELETED = process.platform !== 'win32';
 
 /** A CPU profile in the format of Chrome's developer tools (`.cpuprofile`). */

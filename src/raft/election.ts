@@ -24,7 +24,7 @@ export const Campaign = {
 } as const;
 export type Campaign = (typeof Campaign)[keyof typeof Campaign];
 
-/** A candidate waits this many election timeouts for a slow witness before it begins anew. */
+/** A candidate waits this many election timeouts for a slow witness before it starts over. */
 const CLAIM_TIMEOUTS = 5;
 
 /** The context of vote requests during a leadership transfer. */

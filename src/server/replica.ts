@@ -442,7 +442,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const pauseMs = ELECTION_TIMEOUTS_PER_TRANSFER * this.#electionTimeoutMs;
     if (successor === undefined || nowMs < this.#handedOverMs + pauseMs) return;
     this.#handedOverMs = nowMs;
-    this.#logger.warn('transferring the leadership, because the disk is short of room', {
+    this.#logger.warn('transferring the leadership, because the disk is short of space', {
       'transferee-member-id': formatId(successor),
     });
     this.driver.transferLeader(successor);

@@ -265,7 +265,9 @@ function hasBegun(timeline: Timeline, { unixMs = Number.POSITIVE_INFINITY }: Mom
 function choiceOf(origin: string): Choice {
   const { cluster, unixMs, revision, revisionBump }: Point = JSON.parse(origin);
   if (![unixMs, revision, revisionBump].every(Number.isFinite)) {
-    throw new BackupError(`another member has restored ${origin}, which is no moment of a backup`);
+    throw new BackupError(
+      `another member has restored ${origin}, which is not a moment of a backup`,
+    );
   }
   return { cluster, moment: { unixMs, expectedRevision: revision }, revisionBump };
 }

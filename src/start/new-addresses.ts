@@ -28,7 +28,7 @@ const ASK_TIMEOUT_MS = 4000;
 const OLD_ADDRESS_TIMEOUT_MS = 1500;
 /**
  * The default of `--initial-advertise-peer-urls`. Operators may drop that flag after the first
- * start, so this URL is no move.
+ * start, so this URL does not count as a move.
  */
 const DEFAULT_URLS = ['http://localhost:2380'];
 

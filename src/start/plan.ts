@@ -251,7 +251,7 @@ function planMove(
   const hold = (reason: string): StartPlan =>
     waitForMembers(`the move to new addresses has changed nothing yet: ${reason}`);
   const uncertified = answers.filter(({ lacksCertificate }) => lacksCertificate);
-  const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${describe(uncertified)}`;
+  const renew = `make a peer certificate with the new address, and replace the old one with it, for ${describe(uncertified)}`;
   if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
   const replying = (wanted: MoveAnswer['reply']): MoveAnswer[] =>
     answers.filter(({ reply, isOwn }) => reply === wanted && !isOwn);
@@ -302,7 +302,7 @@ function planWithData(
     return { kind: 'restart', reason };
   }
   const { peers } = surroundings;
-  // Voters that wait for the entries of a learner are no quorum, since it cannot lead.
+  // Voters that wait for the entries of a learner are not a quorum, since it cannot lead.
   const alive = peers.filter(
     ({ stage, isHeldBack }) => stage !== 'silent' && (directory.isVoter || !isHeldBack),
   ).length;

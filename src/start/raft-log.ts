@@ -139,7 +139,7 @@ async function originOf(storage: MemoryStorage, { layout, disk }: Start): Promis
 /**
  * Whether this WAL is left from a bootstrap in which the member never took part. An initial member
  * creates its WAL early, to answer the others. If it was never used, the next start must begin
- * anew: otherwise the member would skip the checks of a bootstrap, and keep ids from the old flags.
+ * again: otherwise the member would skip the checks of a bootstrap, and keep ids from the old flags.
  * A member that has joined or voted keeps its WAL.
  */
 export async function isUnusedBootstrap(log: RaftLog, start: Start): Promise<boolean> {

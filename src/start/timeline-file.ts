@@ -15,7 +15,7 @@ export interface SavedTimeline {
   readonly restoredRevision: number;
   /**
    * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
-   * every start writes the file anew. An etcd would leave it as it is, so it is false beside etcd's database.
+   * every start rewrites the file. An etcd would leave it as it is, so it is false beside etcd's database.
    */
   readonly ranWithoutForce?: boolean;
 }

@@ -114,7 +114,7 @@ const CASES: [string, Parameters<typeof verdict>, RegExp][] = [
   ['the same under a rotated key', [CART, KEY1, { [NAMESPACE]: KEY2 }], /^kept out/],
   ['an unknown encoding', [CART, '\x28\xb5\x2f\xfd', {}], /^written warning: .*unknown encoding/],
   ['a broken object', [SECRET, 'k8s\0\xff', {}], /^written warning: .*unknown encoding/],
-  ['a key of the API server that is no object', ['/registry/health', 'x', {}], /^written$/],
+  ['a key of the API server that is not an object', ['/registry/health', 'x', {}], /^written$/],
   ['a key that shows no control characters', [SECRET, kms('2'), { [OTHER]: kms('1') }], /2\\x1b/],
 ];
 

@@ -66,7 +66,7 @@ for (const [what, value] of Object.entries({
 }))
   test(`a Secret in ${what} is masked`, () => assertMasked(Buffer.from(value)));
 
-test('a Secret in CBOR that is no object is masked', () => assertMasked(cbor([full])));
+test('a Secret in CBOR that is not an object is masked', () => assertMasked(cbor([full])));
 
 test('below the prefix of Secrets, any value is masked', () => {
   const other = { apiVersion: 'v1', kind: 'Secrat', data: { code: 'sesame' } };

@@ -101,7 +101,7 @@ test("a cluster begins closed with etcd's snapshot or database", async (t) => {
   }
 });
 
-test('a file that is no whole snapshot is refused, even if it is optional', async (t) => {
+test('a file that is not a whole snapshot is refused, even if it is optional', async (t) => {
   const whole = saved('3.7.1/snapshot.db');
   const dataDirectory = temporaryDirectory(t);
   const start = (path: string, flag = '--initial-restore-optional') =>

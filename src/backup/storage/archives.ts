@@ -52,7 +52,7 @@ export function refuseArchive(head: Buffer, { name, is }: Origin, isInGzip = fal
   const problem = `${format.what}${isInGzip ? ' in gzip' : ''}, not a snapshot`;
   if (is === 'pipe')
     throw new BackupError(`the pipe ${name} has ${problem}. Unpack it, and pass only the snapshot`);
-  // An absolute path is no option, and tar does not take it for a remote host if it has a colon.
+  // An absolute path is not an option, and tar does not take it for a remote host if it has a colon.
   const path = is === 'path' ? resolve(name) : `./${name}`;
   // An archive may have come out of another one.
   const target = basename(dirname(path)) === TARGET ? `${TARGET}/inner` : TARGET;

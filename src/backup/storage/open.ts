@@ -63,7 +63,7 @@ async function openS3(
 export function directoryOf(url: string, purpose: string): string {
   if (protocolOf(url) !== 'file:') {
     const kinds = 'file:///path or s3://bucket/prefix';
-    throw new BackupError(`${JSON.stringify(url)} is no place for ${purpose}: name ${kinds}`);
+    throw new BackupError(`${JSON.stringify(url)} is not a place for ${purpose}: name ${kinds}`);
   }
   try {
     return fileURLToPath(url);

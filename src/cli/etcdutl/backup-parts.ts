@@ -129,7 +129,7 @@ export async function openBackup(
 /** @throws BackupError if a location without a backup is a file, an archive, a pipe, or a path that does not exist */
 async function refuseOtherSource(location: string): Promise<void> {
   const file = await fileNamedBy(location).catch((error: unknown) => {
-    // The URL of a backup that is not written yet is no mistake.
+    // The URL of a backup that is not written yet is not a mistake.
     if (!isUrl(location)) throw error;
   });
   if (file === undefined) return;

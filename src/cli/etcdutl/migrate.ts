@@ -22,7 +22,7 @@ import { withSnapshotArgument } from './source.js';
 
 type Task = (context: UtlContext, invocation: Invocation) => Promise<void>;
 
-/** `.` and `..` are no names to which a suffix can be added. */
+/** `.` and `..` are not names to which a suffix can be added. */
 function directoryBeside(dataDir: string): string {
   const named = /(^|\/)\.{0,2}\/*$/.test(dataDir) ? resolve(dataDir) : dataDir;
   return `${named.replace(/\/+$/, '')}-for-etcd`;

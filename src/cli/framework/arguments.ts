@@ -40,7 +40,7 @@ export function toSafeNumber(value: bigint): number {
   return Math.max(-limit, Math.min(limit, Number(value)));
 }
 
-/** Go's reason why `text` is no value of this kind; undefined if it is one. */
+/** Go's reason why `text` is not a value of this kind; undefined if it is one. */
 function faultOf(kind: OptionSpec['kind'], text: string): string | undefined {
   if (kind === 'size') {
     return parseSizeWithUnit(text) === undefined ? faultOf('integer', text) : undefined;

@@ -58,7 +58,7 @@ export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerato
 }
 
 /**
- * Joins the first chunks, and makes an export's first line readable in any code page. Its sign is no ASCII,
+ * Joins the first chunks, and makes an export's first line readable in any code page. Its sign is not ASCII,
  * though all other lines may be.
  */
 async function* withReadableHead(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

@@ -165,7 +165,7 @@ export class Plan {
     return value && { ...change, value, guard: current.modRevision };
   }
 
-  /** A controller reports in an object's status all the time. That is no change which an undo would destroy. */
+  /** A controller reports in an object's status all the time. That is not a change which an undo would destroy. */
   async #hasChanged(current: KeyValue, since: number): Promise<boolean> {
     if (current.modRevision <= since) return false;
     const earlier = () => this.present.valueAt(current.key, since);

@@ -236,7 +236,7 @@ export class Source {
       const file = await SnapshotFile.open(plain, nodeDisk).catch((error: unknown) => {
         if (!(error instanceof BoltCorruptError)) throw error;
         throw new Error(
-          `${this.#from} is no whole snapshot, plain or gzip (${error.message}). A file of JSON is for "kvorum import"`,
+          `${this.#from} is not a whole snapshot, plain or gzip (${error.message}). A file of JSON is for "kvorum import"`,
         );
       });
       try {

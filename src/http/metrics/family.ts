@@ -14,7 +14,7 @@ export interface HistogramSample {
   readonly histogram: Histogram;
 }
 
-/** All samples of one metric. They are collected anew for each request. */
+/** All samples of one metric. They are collected again for each request. */
 export type Family =
   | {
       readonly type: 'gauge' | 'counter';

@@ -3,7 +3,7 @@ import { type Address, addressOf } from '../keys.js';
 import type { Owner } from '../lifecycle.js';
 import { objectOf, readable, type StoredObject, type StoredPair } from './objects.js';
 
-/** About 200 MB, and several times what Kubernetes is made for. */
+/** Several times what Kubernetes is made for. An object with an owner takes 500 to 750 bytes. */
 export const MAX_OBJECTS = 1_000_000;
 /** Each namespace takes some calls for each resource. For more of them, one pass over the cluster is quicker. */
 const MAX_SINGLE_NAMESPACES = 20;

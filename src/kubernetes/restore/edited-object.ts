@@ -23,7 +23,7 @@ export class EditedObject {
   /** @throws Error unless the value is a readable object */
   constructor(value: Uint8Array) {
     const stored = readStoredValue(value);
-    if (stored.is !== 'object') throw new Error('the value is no object of Kubernetes');
+    if (stored.is !== 'object') throw new Error('the value is not an object of Kubernetes');
     this.#fields = stored.object;
     this.#isCompressed = isCompressed(value);
     const type = messageOf(String(stored.object.apiVersion), String(stored.object.kind));
@@ -156,7 +156,7 @@ function withParts(type: string, message: Uint8Array, path: Path, encode: Encode
   return spliced(message, number, matches, parts);
 }
 
-/** Puts `parts` in the place of those that match, or else where their number belongs. */
+/** Replaces the matching fields with `parts`, or else inserts them where their number belongs. */
 function spliced(
   message: Uint8Array,
   number: number,

@@ -77,7 +77,7 @@ export class Encodings {
     this.#shown = shown;
   }
 
-  /** Why the API server may be unable to decode `wanted` in the place of `current`. Calls must not overlap. */
+  /** Why the API server may be unable to decode `wanted` instead of `current`. Calls must not overlap. */
   async doubtAbout(
     wanted: WantedObject,
     current: StoredPair | undefined,

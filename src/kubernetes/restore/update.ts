@@ -33,7 +33,7 @@ export function asUpdate(wanted: Buffer, current: Buffer, keepsStatus: boolean):
   if (Buffer.compare(uncompressed(wanted), uncompressed(current)) === 0) return current;
   const [next, running] = [new EditedObject(wanted), new EditedObject(current)];
   const agreeOn = (path: Path): boolean => toJson(next.get(path)) === toJson(running.get(path));
-  // A workload that was made anew keeps its UID, and so its pods. The garbage collector would not notice a change of it.
+  // A workload that was recreated keeps its UID, and so its pods. The garbage collector would not notice a change of it.
   const isSameWorkload =
     WORKLOAD.test(now.kind) && agreeOn(SELECTOR) && UID.test(then.id) && UID.test(now.id);
   if (then.id !== now.id && !isSameWorkload) return wanted;

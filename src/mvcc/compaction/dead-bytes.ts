@@ -58,7 +58,7 @@ export async function subtractLive(
   }
 }
 
-/** A table can begin with the border of an earlier region, which is no whole key. */
+/** A table can begin with the border of an earlier region, which is not a whole key. */
 function placeOf(key: Buffer, laterCodes = 0): Place {
   const whole = Buffer.alloc(17);
   key.copy(whole);

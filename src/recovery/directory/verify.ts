@@ -39,7 +39,7 @@ export interface VerifyDependencies {
  * file has changed meanwhile.
  */
 export class Verification {
-  /** What could not be checked, or is no damage; one sentence each. */
+  /** What could not be checked, or is not damage; one sentence each. */
   readonly notes: string[] = [];
   readonly #targets: Targets;
   readonly #layout: Layout;

@@ -50,7 +50,7 @@ export interface Returned {
  * 2. A new WAL is written. It starts with a snapshot record at the database's last entry, followed by the
  *    newer entries. It contains the member's term and vote, because the other members rely on them.
  * 3. A rename moves both to their final location. After a crash before that, no member starts
- *    there, and the next attempt begins anew ({@link NewMember}).
+ *    there, and the next attempt starts over ({@link NewMember}).
  *
  * The member's own data is not changed.
  *

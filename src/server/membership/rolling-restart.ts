@@ -2,7 +2,7 @@
  * Whether numbered members can restart one at a time without losing the quorum.
  *
  * A StatefulSet with `podManagementPolicy: Parallel` restarts from the highest pod down. It waits for
- * the pods above, but does not look at those below. So a broken pod that comes first is no obstacle,
+ * the pods above, but does not look at those below. So a broken pod that comes first does not stop it,
  * and the update may well be its cure. The chart's `kvorum.restartProblem` applies the same rule to the
  * readiness of the pods.
  */

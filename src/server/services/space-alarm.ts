@@ -145,7 +145,7 @@ export class SpaceAlarm {
     const counts = new Map<bigint, number>();
     for (const { memberId: id } of alarms.list(AlarmType.noSpace)) {
       const isReachable = id === this.#memberId || peers.activeSinceMs(id) !== undefined;
-      // A client can raise an alarm for an id that is no member's.
+      // A client can raise an alarm for an id that no member has.
       if (isReachable || cluster.member(id) === undefined) continue;
       counts.set(id, (this.#lostChecks.get(id) ?? 0) + 1);
     }

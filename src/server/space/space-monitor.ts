@@ -126,7 +126,7 @@ export class SpaceMonitor {
     const wasFull = this.isFull;
     this.#standing = standing;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
-    if (wasFull && !this.isFull) logger.info('the disk has room for puts again');
+    if (wasFull && !this.isFull) logger.info('the disk has free space for puts again');
     service.set(rules.STATES[standing.state].phase, 'full');
     room.followerWork = rules.followerWork(standing, now);
     room.quorumBytes = driver.isLeader ? rules.underWayBytes(standing, now) : Infinity;

@@ -10,7 +10,7 @@ import type { DiskRoom } from './disk-room.js';
 import type { Cost } from './entry-cost.js';
 
 const TOO_LARGE =
-  'the disk has no room for this request: free space, or delete fewer keys at a time and compact';
+  'the disk is too full for this request: free space, or delete fewer keys at a time and compact';
 
 export interface WaitingWritesDependencies {
   readonly clock: Clock;

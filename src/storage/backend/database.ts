@@ -70,7 +70,7 @@ export interface Database extends KeyValueStore {
   /** Whether the files that grow while it is open have reached their limit, and at most views prevent {@link reopen}. */
   needsReopening(): Promise<boolean>;
   /**
-   * Begins these files anew, while reads continue. No batch may be open. It does nothing while a view is open or a
+   * Recreates these files, while reads continue. No batch may be open. It does nothing while a view is open or a
    * merge runs. If it rejects, the database works as before; if it calls `onLost`, the database is closed.
    */
   reopen(onLost: (cause: unknown) => void): Promise<void>;

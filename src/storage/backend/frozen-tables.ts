@@ -33,7 +33,7 @@ import { contentOf, fileOf, type StoreFile } from './store-files.js';
 
 /** The directories of links begin with this name; LevelDB ignores them. */
 const DIRECTORY_PREFIX = 'frozen-';
-/** How often the links are created anew because LevelDB has merged tables meanwhile. */
+/** How often the links are recreated because LevelDB has merged tables meanwhile. */
 const MAX_ATTEMPTS = 100;
 const LINKS_AT_ONCE = 32;
 

@@ -139,7 +139,7 @@ async function tidy(
     if (isLong) await longManifest.repair(manifest, (await manifest.read()) as Manifest);
     if (!isWide) return true;
     logger.info(
-      'cutting wide tables of the store, so that freeing space needs little room',
+      'cutting wide tables of the store, so that a rewrite needs little free space',
       fields,
     );
     const neededBytes = await wideTables.repair(manifest, scratch);

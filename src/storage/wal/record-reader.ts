@@ -55,7 +55,7 @@ export async function readRecords(
       const isLast = position === segments.length - 1;
       const reader = new SegmentReader(file, await file.sizeBytes(), segment.path, isLast, crc);
       await reader.read(visit);
-      // Any later loss breaks the running checksum, but this one would start it anew.
+      // Any later loss breaks the running checksum, but this one would restart it.
       if (!isLast && reader.offset <= CRC_RECORD_BYTES) {
         throw new WalCorruptError('the segment has no records', segment.path, reader.offset);
       }

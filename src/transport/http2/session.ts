@@ -205,7 +205,7 @@ export class Session implements FrameSink {
     } else if (isIdle(this.state, id)) {
       this.#control.idleStream(id, 'DATA');
     } else {
-      // The rest of a large request, which was on its way when the stream was reset, is no flood.
+      // The rest of a large request, which was on its way when the stream was reset, is not a flood.
       if (sizeBytes < FULL_DATA_BYTES) this.#guard.countIdleFrame();
       if (!this.#streams.mayHaveBeenReset(id)) {
         this.#streams.resetById(id, ErrorCode.streamClosed);

@@ -29,7 +29,7 @@ export function readKeyPair(certFile: string, keyFile: string): KeyPair {
       files: [keyFile, certFile],
     });
   }
-  // Written anew, because OpenSSL reads fewer layouts than Go.
+  // Encoded again, because OpenSSL reads fewer layouts than Go.
   const cert = chain.map(({ raw }) => pemText('CERTIFICATE', raw)).join('');
   const keyPair = {
     cert,

@@ -293,7 +293,7 @@ describe('an undo', () => {
     assert.doesNotMatch(await store.kvorum(`${undo} --yes`), /good|bad/);
   });
 
-  it('shows nothing of a value that is no object, if it stands among the Secrets', async () => {
+  it('shows nothing of a value that is not an object, if it stands among the Secrets', async () => {
     const key = '/registry/secrets/shop/db';
     const then = await store.put({ [key]: 'hunter2' });
     await store.put({ [key]: 'hunter3' });

@@ -156,7 +156,7 @@ describe('undo', () => {
     writeFileSync(file, readFileSync(file, 'latin1').replace('second', 'Second'), 'latin1');
     await store.refuses(undo, /expected sha256/);
     writeFileSync(file, '{}');
-    await store.refuses(undo, /is no whole snapshot/);
+    await store.refuses(undo, /is not a whole snapshot/);
   });
 
   it('is finished by a second run after a kill, within the rate of a quota', async (t) => {

@@ -45,7 +45,7 @@ export function checkAnswer(command: string, { statusCode, headers, body }: Http
   if (text === '') return;
   const [, root, selfClosing] = ROOT.exec(text) ?? [];
   if (root === undefined || root.toLowerCase() === 'html') {
-    throw new ForeignAnswerError(`${statusCode} with a body that is no document of S3`);
+    throw new ForeignAnswerError(`${statusCode} with a body that is not a document of S3`);
   }
   if (selfClosing === '' && !text.endsWith(`</${root}>`)) {
     throw new ForeignAnswerError(`${statusCode} with a body that ends too early`);

@@ -53,7 +53,7 @@ export class S3Listing {
       const page = await this.#client.repeat('ListObjectsV2', PATIENCE_MS, async (s3, options) => {
         const answer = await s3.listObjectsV2(request, options);
         if ((answer.IsTruncated ?? answer.Name) !== undefined) return answer;
-        throw new ForeignAnswerError('it is no listing');
+        throw new ForeignAnswerError('it is not a listing');
       });
       const keys = (page.Contents ?? []).flatMap(({ Key }) => Key ?? []);
       const [first] = keys;

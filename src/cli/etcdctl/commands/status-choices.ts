@@ -83,7 +83,7 @@ function joinLines({
     `  2. Run ${commands.length > 1 ? 'these, one at a time,' : 'this'} with the endpoint ${endpoint}:`,
     ...commands,
     ...(stop.some(({ name }) => name === '')
-      ? [`     Put the member's --name in the place of ${SOME_NAME}.`]
+      ? [`     Replace ${SOME_NAME} with the member's --name.`]
       : []),
     ...(commands.length > 1
       ? ['     After "unhealthy cluster", wait five seconds and repeat the command.']

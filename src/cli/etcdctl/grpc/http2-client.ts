@@ -192,7 +192,7 @@ export class Http2Client implements FrameSink {
     end: number,
   ): void {
     if (this.#settle !== undefined && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
-      throw protocolError('the first frame is no SETTINGS');
+      throw protocolError('the first frame is not SETTINGS');
     }
     if (this.#unfinished !== undefined && type !== FrameType.continuation) {
       throw protocolError('a header block without its end');

@@ -54,7 +54,7 @@ export class PeerHashes {
     return Promise.all(asked.map((peer) => this.#askIfOurs(peer, revision, timeoutMs)));
   }
 
-  /** Other data at a member's address is no corruption of this cluster. It may have started just now. */
+  /** Other data at a member's address is not a corruption of this cluster. It may have started just now. */
   async #askIfOurs(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
     const { peers } = this.#dependencies;
     // An added member has no name until it starts. Until then, a clone may run at its address.

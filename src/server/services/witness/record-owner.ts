@@ -52,7 +52,7 @@ export class RecordOwner {
     }
   }
 
-  /** Whether this member was just restored from the cluster that owns `lineage`, in the place of one of its voters. */
+  /** Whether this member was just restored from the cluster that owns `lineage`, instead of one of its voters. */
   async isSuccessor(records: ConditionalRecords, lineage: string): Promise<boolean> {
     const { cluster, scope, peers } = this.#dependencies;
     const { timeline } = cluster;

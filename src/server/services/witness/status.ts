@@ -33,7 +33,7 @@ export type Verdict = Omit<WitnessStatus, 'writes'>;
 export const IGNORES_CONDITIONS =
   'the witness accepts writes whose conditions (If-Match, If-None-Match) do not hold, so both ' +
   'members could go on alone: use another service';
-const RENEWAL = 'it is set up anew when both members are well, and name the same witness';
+const RENEWAL = 'it is set up again when both members are well, and name the same witness';
 
 const PROBLEMS = {
   ignoresConditions: IGNORES_CONDITIONS,
