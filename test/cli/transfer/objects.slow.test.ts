@@ -369,6 +369,24 @@ describe('a plan', { concurrency: 4 }, () => {
     assert.deepEqual(Object.values(await store.content(`${prefix}persistent`)), [claim('2')]);
   });
 
+  it('takes a retained volume back in a second run, when its claim is back', async () => {
+    const { prefix, undo } = await change(
+      { [CLAIM]: claim('1'), [VOLUME]: volume('1') },
+      {
+        'namespaces/n': object('Namespace-1', MARK),
+        [CLAIM]: claim('1', MARK),
+        [VOLUME]: volume('1', 'Retain'),
+      },
+    );
+    const [, flags] = /To do this, add: (.*)/.exec(await store.kvorum(undo)) ?? [];
+    const claimAndVolume = async () => Object.values(await store.content(`${prefix}persistent`));
+
+    assert.match(await store.kvorum(`${undo} ${flags}`), /Done: 2 of 2 keys\. 1 more left alone/);
+    assert.deepEqual(await claimAndVolume(), [claim('1'), volume('1', 'Retain')]);
+    assert.match(await store.kvorum(`${undo} ${flags}`), /Done: 1 of 1 key\./);
+    assert.deepEqual(await claimAndVolume(), [claim('1'), volume('1')]);
+  });
+
   it('fails if it has brought back an object that is being deleted', async () => {
     const { undo } = await change({ [CLAIM]: claim('1', MARK) }, {});
     const { stdout, exitCode } = await store.run(`${undo} --yes`);
