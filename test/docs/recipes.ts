@@ -23,6 +23,8 @@ export interface Host {
 
 /** The moment that the page restores. */
 export const MOMENT = '2026-12-17T09:30:00Z';
+/** A script that stands in for ssh: each machine's home is a directory with the name of its address. */
+export const SSH = '#!/bin/sh\ncd "$(dirname "$0")/$1" && shift && exec sh -c "$*"\n';
 /** A kubelet may wait five minutes before it starts a member again. */
 const PATIENCE_MS = 6 * 60_000;
 

@@ -13,12 +13,10 @@ import { temporaryDirectory } from '../support/directories.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
-import { recipeIn } from './recipes.js';
+import { recipeIn, SSH } from './recipes.js';
 
 const NUMBERS = [1, 2, 3];
 const READY = 'ready to serve client requests';
-/** In the place of ssh: each machine's home is a directory with the name of its address. */
-const SSH = '#!/bin/sh\ncd "$(dirname "$0")/$1" && shift && exec sh -c "$*"\n';
 
 /** Resolves to the directory with its programs. */
 async function unpackArchive(t: TestContext): Promise<string> {

@@ -7,7 +7,11 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
+
+/** Without it, the handshakes would take a whole processor. */
+const PAUSE_MS = 100;
 
 async function write(url: string, writer: number): Promise<void> {
   for (let count = 0; !process.stdin.readableEnded; count++) {
@@ -22,6 +26,7 @@ async function write(url: string, writer: number): Promise<void> {
     const body = (await response.toArray()).join('');
     assert.equal(response.statusCode, 200, body);
     console.log(name, url, serialNumber);
+    await sleep(PAUSE_MS);
   }
 }
 
