@@ -83,9 +83,7 @@ type Bound = readonly [what: string, bound: string, enforcedBy: string, quota: s
 export async function boundsFromCode(): Promise<Parts> {
   const small = await loadInSmallContainer();
   const head = ['what grows', 'bound', 'enforced by', 'quota'];
-  const budget = Object.entries(WORK).map(([work, text]) => [text, leaves(work as Work)]);
   return {
-    budget: table(['work', 'must leave free'], budget),
     'bounds: databases': table(head, databaseBounds(small)),
     'bounds: log': table(head, logBounds(small)),
     'bounds: index': table(head, indexBounds(small)),
@@ -94,18 +92,6 @@ export async function boundsFromCode(): Promise<Parts> {
 }
 
 const leaves = (work: Work): string => size(LEAVES_FREE_BYTES[work]);
-
-const WORK: Record<Work, string> = {
-  alarm: 'the alarm',
-  rescue: 'a truncation that frees WAL files, a cut at a start',
-  table: 'a rewrite whose size was counted exactly, a file in a backup directory',
-  deletion: 'a deletion, a received snapshot',
-  rewrite: 'any other rewrite, a reopening',
-  catchUp: 'the puts that a full follower takes to keep up with the others',
-  put: 'a put or a new lease, when it begins',
-  optional: 'what is optional: dead revisions, old WAL, a checkpoint, the copy of a torn WAL file',
-  besideReader: 'rewriting tables that a reader keeps, at the end of all that work',
-};
 
 const databaseBounds = (small: Small): Bound[] => [
   ['live revisions', 'the quota', '`Quota`', 'disk'],
@@ -187,7 +173,7 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL for a lagging member',
-    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of room: what the budget allows, until it stands still for ${time(peerRooms.WAL_PATIENCE_MS)}`,
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS)}`,
     '`LogTruncator`',
     'headroom',
   ],
@@ -216,7 +202,7 @@ const logBounds = (small: Small): Bound[] => [
     'reserve',
   ],
   [
-    'appends that wait for room',
+    'appends that wait for memory or disk space',
     `${size(gate.MAX_WAITING_APPEND_BYTES)} and one append; the rest stays in the socket or is dropped`,
     '`AppendGate`',
     'reserve',
@@ -251,7 +237,7 @@ const indexBounds = (small: Small): Bound[] => [
     'reserve',
   ],
   [
-    'key index: spare room for keys and versions',
+    'key index: spare capacity for keys and versions',
     'given back when half of it (keys) or three quarters (versions) are unused',
     '`KeyBytes`, `Histories`',
     'memory, as an estimate',
@@ -264,7 +250,7 @@ const indexBounds = (small: Small): Bound[] => [
   ],
   [
     '`index.checkpoint`',
-    'one, and one being written, if the budget allows. A stale one goes at once, a half-written one at the start',
+    'one, and one being written, if the budget allows. A stale one is deleted at once, a half-written one at the start',
     '`CheckpointFile`, `Checkpointer`',
     'headroom',
   ],
@@ -328,7 +314,7 @@ const readerBounds = (small: Small): Bound[] => [
   ],
   [
     'tables kept for a full backup',
-    `one state, until the storage has taken nothing for ${minutes(fullBackup.STALL_MS)} to ${minutes(2 * fullBackup.STALL_MS)} minutes`,
+    `one state, until the storage has accepted nothing for ${minutes(fullBackup.STALL_MS)} to ${minutes(2 * fullBackup.STALL_MS)} minutes`,
     '`backup/full-backup-writer.ts`',
     'headroom',
   ],

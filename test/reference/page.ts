@@ -3,8 +3,7 @@ import './large-machine.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describeGates } from '../../src/config/feature-gates.js';
-import { FLAG_TABLE, type FlagName, SECTIONS } from '../../src/config/flags.js';
+import { FLAG_TABLE, SECTIONS } from '../../src/config/flags.js';
 import { repositoryRoot } from '../support/repository.js';
 import { LIMITS } from './limits.js';
 
@@ -21,7 +20,7 @@ export function table(head: Row, rows: readonly Row[]): string {
 
 export const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 
-/** The page as it is on disk, with these parts in the place of its own. */
+/** The page as it is on disk, with these parts instead of its own. */
 function pageWith(parts: Parts, path: string): string {
   let page = readFileSync(join(repositoryRoot, path), 'utf8');
   for (const [name, text] of Object.entries(parts)) {
@@ -46,14 +45,14 @@ export function assertPageHas(parts: Parts, path = REFERENCE_PAGE): void {
 
 const NOT_IN_ETCD = ' (not in etcd)';
 
-function flagRow(name: FlagName): Row {
-  const { defaultText, help, notNeeded } = FLAG_TABLE[name];
-  const gates = name === 'feature-gates' ? describeGates() : [];
-  const shortGates = gates.map((gate) => code(gate.replace(/=.*default=(\w+)\)/, '=$1')));
-  const meaning = notNeeded === undefined ? help : `not needed: ${notNeeded}`;
-  const flag = code(defaultText === '' ? `--${name}` : `--${name}=${defaultText}`);
-  const text = `${meaning.replace(NOT_IN_ETCD, '')} ${shortGates.join(' ')}`.trim();
-  return [meaning.includes(NOT_IN_ETCD) ? `**${flag}**` : flag, text];
+/** The flags that etcd lacks. `etcd --help` lists the others. */
+function flagRows(): Row[] {
+  return SECTIONS.flatMap(([, names]) => names).flatMap((name) => {
+    const { defaultText, help } = FLAG_TABLE[name];
+    if (!help.includes(NOT_IN_ETCD)) return [];
+    const flag = defaultText === '' ? `--${name}` : `--${name}=${defaultText}`;
+    return [[code(flag), help.replace(NOT_IN_ETCD, '')]];
+  });
 }
 
 /** The fields of an interface of src/library, with their comments. */
@@ -74,9 +73,7 @@ export function partsFromCode(): Parts {
     limits: Object.entries(LIMITS)
       .map(([topic, rows]) => table([topic, 'limit', 'beyond it'], rows))
       .join('\n\n'),
-    flags: SECTIONS.map(([title, names]) => table([title, 'meaning'], names.map(flagRow))).join(
-      '\n\n',
-    ),
+    flags: table(['flag', 'meaning'], flagRows()),
     library: table(
       ['function', 'option', 'meaning'],
       [

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { type HelpPage, helpPages } from '../promises/surface.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -11,25 +10,6 @@ import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 import { code, type Parts, table } from './page.js';
-
-/** A help begins with its summary; if not, the list of the command above has it. */
-function summaryOf({ command, help }: HelpPage, pages: readonly HelpPage[]): string {
-  if (!help.startsWith('Usage:')) return help.split('\n')[0] ?? '';
-  const word = command.split(' ').at(-1);
-  const parent = pages.find((page) => `${page.command} ${word}` === command);
-  return new RegExp(`^ {2}${word} +(.*)`, 'm').exec(parent?.help ?? '')?.[1] ?? '';
-}
-
-async function commands(): Promise<string> {
-  const pages = await helpPages();
-  const rows = pages
-    .filter(({ command }) => !pages.some((other) => other.command.startsWith(`${command} `)))
-    .map(({ command, help }) => {
-      const summary = summaryOf({ command, help }, pages);
-      return [code(command), summary.charAt(0).toLowerCase() + summary.slice(1)];
-    });
-  return table(['command', 'what it does'], rows);
-}
 
 async function metrics(cleanup: Cleanup): Promise<string> {
   const backupUrl = pathToFileURL(temporaryDirectory(cleanup));
@@ -49,7 +29,7 @@ async function metrics(cleanup: Cleanup): Promise<string> {
     .matchAll(/^# HELP (kvorum_\S+) (.*)\n# TYPE \1 (\w+)/gm);
   const rows = new Map<string, string[]>();
   for (const [, name = '', help = '', type] of families) {
-    // The page states this rule in the place of a column.
+    // The page states this rule instead of a column.
     assert.equal(type, name.endsWith('_total') ? 'counter' : 'gauge', name);
     rows.set(name, [code(name), help]);
   }
@@ -57,5 +37,5 @@ async function metrics(cleanup: Cleanup): Promise<string> {
 }
 
 export async function partsFromPrograms(cleanup: Cleanup): Promise<Parts> {
-  return { commands: await commands(), metrics: await metrics(cleanup) };
+  return { metrics: await metrics(cleanup) };
 }
