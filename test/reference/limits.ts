@@ -289,7 +289,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       time(snapshot.PATIENCE_MS),
       'the call ends',
     ],
-    ['wait for `defrag`', time(defragment.MAX_WAIT_MS), 'it answers and goes on'],
+    ['wait for `defrag`', time(defragment.MAX_WAIT_MS), 'it answers and continues'],
   ],
   'Inspection and logs': [
     ['entries in a page of prefixes, search or history', count(inspect.MAX_LIMIT), 'next page'],

@@ -45,11 +45,12 @@ export function assertPageHas(parts: Parts, path = REFERENCE_PAGE): void {
 
 const NOT_IN_ETCD = ' (not in etcd)';
 
-/** The flags that etcd lacks. `etcd --help` lists the others. */
+/** The flags that etcd lacks, except for those that the tables of limits name. `etcd --help` lists all. */
 function flagRows(): Row[] {
+  const limits = Object.values(LIMITS).flat(2).join();
   return SECTIONS.flatMap(([, names]) => names).flatMap((name) => {
     const { defaultText, help } = FLAG_TABLE[name];
-    if (!help.includes(NOT_IN_ETCD)) return [];
+    if (!help.includes(NOT_IN_ETCD) || limits.includes(code(`--${name}`))) return [];
     const flag = defaultText === '' ? `--${name}` : `--${name}=${defaultText}`;
     return [[code(flag), help.replace(NOT_IN_ETCD, '')]];
   });
