@@ -334,7 +334,7 @@ const UNSAFE = {
   'force-new-cluster': toggle(false, 'become the only member of a new cluster'),
   'force-new-cluster-once': text(
     '',
-    'the same, but only once: takes the force token that "status --cluster" prints; may stay set (not in etcd)',
+    'like --force-new-cluster, but only once: takes the force token that "status --cluster" prints; may stay set (not in etcd)',
   ),
   'unsafe-no-fsync': toggle(false, 'do not wait for the disk: a crash may lose acknowledged data'),
 };

@@ -49,7 +49,7 @@ export const CATALOG = {
     `One side was restored, forced, bootstrapped or started from old disks. Both may accept writes: keep clients away from all but one. \`kvorum status --cluster\` prints the steps: ${TWO_TIMELINES}`,
   ),
   no_quorum: critical(
-    'Too few members are reached for a quorum',
+    'Too few members are reachable for a quorum',
     'Start the other members, or fix the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',
   ),
   waiting_for_members: critical(

@@ -108,6 +108,7 @@ export class HeldDisk implements Disk {
     return await this.#check('write');
   }
 
+  /** LevelDB gets an alias too, because its threads must not write into a directory that has replaced its own. */
   pin(directory: string): Promise<PinnedDirectory> {
     return this.#call('write', directory, async (located) => {
       if (!this.#pins) return { path: directory, release: async () => {} };

@@ -22,8 +22,7 @@ test('the public surface only grows', async (t) => {
   });
 });
 
-// It is here because it needs the same help pages, each of which takes a process.
-test('the reference has the commands and metrics of the programs', async (context) => {
+test('the reference has the metrics of a member', async (context) => {
   const parts = await partsFromPrograms(context);
   assertPageHas(parts);
   // A metric that only some flag switches on needs that flag in programs.ts.

@@ -75,7 +75,7 @@ export function verdictOn(finding: Finding, localId: NodeId): Verdict {
     case 'abandoned':
       return SETTING_UP;
     case 'away':
-      return { state: 'unusable', reason: `the witness cannot be used: ${finding.cause}` };
+      return { state: 'unusable', reason: `a call to the witness has failed: ${finding.cause}` };
     case 'later':
       return BEHIND;
     case 'current': {
