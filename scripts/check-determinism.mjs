@@ -5,8 +5,21 @@ import { join, relative, sep } from 'node:path';
 
 /** What members are made of. The other modules are between them and the operating system. */
 const SIMULATED = [
-  ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
-  ...['backup', 'server', 'recovery', 'start', 'findings', 'api'],
+  'base',
+  'proto',
+  'raft',
+  'storage',
+  'mvcc',
+  'lease',
+  'auth',
+  'membership',
+  'peer',
+  'backup',
+  'server',
+  'recovery',
+  'start',
+  'findings',
+  'api',
 ];
 
 /** APIs that are not deterministic, or that reach outside the process. */

@@ -66,8 +66,10 @@ function Parts({
         if (area === undefined) return null;
         const own = { width: area.width * width, height: area.height * height };
         const style = {
-          ...{ left: `${area.left * width}px`, top: `${fromTop + area.top * height}px` },
-          ...{ width: `${own.width}px`, height: `${own.height}px` },
+          left: `${area.left * width}px`,
+          top: `${fromTop + area.top * height}px`,
+          width: `${own.width}px`,
+          height: `${own.height}px`,
           ...(fromTop === 0 && hueOf(at)),
         };
         return (

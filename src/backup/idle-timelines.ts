@@ -16,10 +16,18 @@ import type { BackupStorage } from './storage/storage.js';
 
 /** Requests that members make themselves, or that only read. The end of a lease with keys shows in the revision. */
 const WITHOUT_DATA: ReadonlySet<RequestKind> = new Set([
-  ...[RequestKind.compaction, RequestKind.alarm, RequestKind.leaseRevoke],
-  ...[RequestKind.leaseCheckpoint, RequestKind.clusterVersionSet, RequestKind.clusterMemberAttrSet],
-  ...[RequestKind.authenticate, RequestKind.authStatus, RequestKind.authUserGet],
-  ...[RequestKind.authUserList, RequestKind.authRoleGet, RequestKind.authRoleList],
+  RequestKind.compaction,
+  RequestKind.alarm,
+  RequestKind.leaseRevoke,
+  RequestKind.leaseCheckpoint,
+  RequestKind.clusterVersionSet,
+  RequestKind.clusterMemberAttrSet,
+  RequestKind.authenticate,
+  RequestKind.authStatus,
+  RequestKind.authUserGet,
+  RequestKind.authUserList,
+  RequestKind.authRoleGet,
+  RequestKind.authRoleList,
 ]);
 
 /**

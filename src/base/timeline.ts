@@ -44,7 +44,15 @@ export function forkOf(
   const { id = '', ancestors = [], continued = 0, token = '' } = parent ?? {};
   const parents = id === '' ? [] : [id];
   return {
-    ...{ id: '', kind, forkIndex, forkUnixMs: 0, token, unixMs: 0, index: 0, term: 0, revision: 0 },
+    id: '',
+    kind,
+    forkIndex,
+    forkUnixMs: 0,
+    token,
+    unixMs: 0,
+    index: 0,
+    term: 0,
+    revision: 0,
     ancestors: [...parents, ...ancestors].slice(0, MAX_ANCESTORS),
     continued: kind === 'restore' ? 0 : Math.min(continued + parents.length, MAX_ANCESTORS),
     ...(parent?.restoredHash !== undefined && { restoredHash: parent.restoredHash }),

@@ -63,7 +63,10 @@ export class GuardedServer extends KvorumServer {
     const warnings = new RestoreWarnings(options, own, { scope, logger });
     void publisher.published.then(() => warnings.caughtUp());
     const known = new PeerTimelines(own, options.electionTicks * options.tickMs, {
-      ...{ scope, logger, queries, peers },
+      scope,
+      logger,
+      queries,
+      peers,
       answered(peer, answer, asked) {
         guard.answered(peer, answer);
         warnings.answered(peer, answer);

@@ -37,7 +37,10 @@ const records = fc.array(record, { maxLength: 4 });
 
 const range = fc.record({
   kind: fc.constant('range' as const),
-  ...{ revision, records, more: fc.boolean(), count: fc.nat() },
+  revision,
+  records,
+  more: fc.boolean(),
+  count: fc.nat(),
 });
 const put = fc.record({
   kind: fc.constant('put' as const),
@@ -46,13 +49,16 @@ const put = fc.record({
 });
 const deleteRange = fc.record({
   kind: fc.constant('deleteRange' as const),
-  ...{ revision, deleted: fc.nat(), previous: records },
+  revision,
+  deleted: fc.nat(),
+  previous: records,
 });
 const { op, txn } = fc.letrec<{ op: OpResult; txn: Extract<OpResult, { kind: 'txn' }> }>((tie) => ({
   op: fc.oneof({ maxDepth: 3 }, range, put, deleteRange, tie('txn')),
   txn: fc.record({
     kind: fc.constant('txn' as const),
-    ...{ revision: fc.constant(0), succeeded: fc.boolean() },
+    revision: fc.constant(0),
+    succeeded: fc.boolean(),
     responses: fc.array(tie('op'), { maxLength: 4 }),
   }),
 }));

@@ -36,12 +36,15 @@ test('a user whose token reaches the member only after the request is named, too
     },
   };
   const log = new AuditLog({
-    ...{ clock: { unixMs: () => 0 }, callers },
+    clock: { unixMs: () => 0 },
+    callers,
     write: (line) => void lines.push(line),
   });
   const [method] = log.record([
     {
-      ...{ kind: 'unary', path: KV.methods.put.path, accessLevel: 'byKey' },
+      kind: 'unary',
+      path: KV.methods.put.path,
+      accessLevel: 'byKey',
       handle(_request, _context, responder) {
         isKnown = true;
         responder.respond(null, KV.methods.put.response.encode({}));

@@ -32,7 +32,8 @@ test('a file that was renamed, cut, lengthened or changed is refused, and so is 
   const frame = (1 << 20) + 16;
   const swapped = Buffer.concat([
     whole.subarray(0, 32),
-    ...[whole.subarray(32 + frame, 32 + 2 * frame), whole.subarray(32, 32 + frame)],
+    whole.subarray(32 + frame, 32 + 2 * frame),
+    whole.subarray(32, 32 + frame),
     whole.subarray(32 + 2 * frame),
   ]);
   const flipped = Buffer.from(whole);

@@ -38,7 +38,12 @@ async function removedAfter(hours: number): Promise<string[]> {
 test('only what no moment within the retention needs is removed', async () => {
   // The newest full backup is of eight o'clock, and one interval more than the retention is kept.
   assert.deepEqual(await removedAfter(10), [
-    ...['full 0', 'full 120', 'segment 120', 'segment 180', 'segment 240', 'segment 60'],
+    'full 0',
+    'full 120',
+    'segment 120',
+    'segment 180',
+    'segment 240',
+    'segment 60',
   ]);
   assert.deepEqual(await removedAfter(2), []);
 });
@@ -97,7 +102,10 @@ test('a clock that is wrong after each start deletes nothing that is needed', as
   const save = (index: number, unixMs: number): void => {
     const { name } = namedFile({
       ...at,
-      ...{ directory: index, first: index, index, revision: index },
+      directory: index,
+      first: index,
+      index,
+      revision: index,
       unixMs,
     });
     storage.files.set(name, Buffer.alloc(0));
@@ -148,7 +156,11 @@ function savedByChance(
     if (!savedMs.has(index)) savedMs.set(index, unixMs);
     const isWrong = step >= wrongFrom && step < wrongTo;
     const { name } = namedFile({
-      ...{ kind: isBase ? 'full' : 'segment', cluster: 'c1', first, index, revision: index },
+      kind: isBase ? 'full' : 'segment',
+      cluster: 'c1',
+      first,
+      index,
+      revision: index,
       timeline: `2026121${Math.floor(step / 80)}T000000.000Z`,
       directory: isBase || below(9) > 0 ? directory : olderDirectory,
       unixMs: unixMs + (isWrong ? wrongMs : 0),

@@ -22,7 +22,10 @@ test('the log before a damaged one tells whose timeline it is, unless there is a
     const { name } = await saveSegment(storage, 21, 30);
     storage.files.set(name, Buffer.alloc(100));
     const known = new KnownFiles({
-      ...{ storage, cluster: 'c1', clock: systemClock, logger: silentLogger },
+      storage,
+      cluster: 'c1',
+      clock: systemClock,
+      logger: silentLogger,
     });
     ownerships.push(await known.refresh(ownEntry), await known.refresh(ownEntry));
     await saveSegment(storage, 31, 40);

@@ -88,7 +88,8 @@ class Cluster {
     return Promise.all(
       NAMES.map((name, slot) =>
         startMember(this.#context, {
-          ...{ name, dataDirectory: join(this.#directory, name) },
+          name,
+          dataDirectory: join(this.#directory, name),
           peerPort: this.#ports[slot] ?? 0,
           clientPort: this.#ports[NAMES.length + slot] ?? 0,
           environment: this.#environment,
@@ -110,7 +111,10 @@ class Cluster {
       const peerUrl = `http://127.0.0.1:${this.#ports[slot]}`;
       const member = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
       const output = await this.#restoreTo(
-        ...[name, ...sameState, ...member, `--initial-cluster=${this.#members}`],
+        name,
+        ...sameState,
+        ...member,
+        `--initial-cluster=${this.#members}`,
       );
       sameState = /restore the other members with (.+)/.exec(output)?.[1]?.split(' ') ?? [];
       const restored = Number(/holds revision (\d+)/.exec(output)?.[1]);

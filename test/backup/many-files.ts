@@ -42,7 +42,9 @@ const storage: BackupStorage = {
       yield name;
     }
   },
-  ...{ write: refuse, read: refuse, remove: refuse },
+  write: refuse,
+  read: refuse,
+  remove: refuse,
 };
 
 const clock = {

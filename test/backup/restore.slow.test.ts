@@ -56,7 +56,12 @@ test('a store is restored as it was at a revision and at a time, with the key of
   const restore = async (name: string, ...moment: string[]): Promise<EtcdClient> => {
     const dataDirectory = join(directory, name);
     const result = await etcdutl(
-      ...['backup', 'restore', url, keyFlag, `--data-dir=${dataDirectory}`, ...moment],
+      'backup',
+      'restore',
+      url,
+      keyFlag,
+      `--data-dir=${dataDirectory}`,
+      ...moment,
     );
     assert.equal(result.exitCode, 0, result.stderr);
     return connect(context, await startMember(context, { dataDirectory }));

@@ -30,7 +30,10 @@ class Sessions {
     const { host, hostname, port } = new URL(this.#endpoint);
     const body = 'Action=AssumeRole&Version=2011-06-15';
     const request = new HttpRequest({
-      ...{ method: 'POST', hostname, port: Number(port), body },
+      method: 'POST',
+      hostname,
+      port: Number(port),
+      body,
       headers: { host, 'content-type': 'application/x-www-form-urlencoded' },
     });
     const signer = await sdkAt(this.#endpoint).config.signer();
@@ -41,8 +44,10 @@ class Sessions {
     this.#valid.add(field('SessionToken'));
     this.issued++;
     return {
-      ...{ AccessKeyId: field('AccessKeyId'), SecretAccessKey: field('SecretAccessKey') },
-      ...{ Token: field('SessionToken'), Expiration: field('Expiration') },
+      AccessKeyId: field('AccessKeyId'),
+      SecretAccessKey: field('SecretAccessKey'),
+      Token: field('SessionToken'),
+      Expiration: field('Expiration'),
     };
   }
 

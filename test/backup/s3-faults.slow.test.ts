@@ -134,7 +134,8 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
           return faults[0]?.(call) ?? faults[1]?.(call);
         };
         const member = await startMember(t, {
-          ...{ dataDirectory: filled.dataDirectory, environment: relay.variables },
+          dataDirectory: filled.dataDirectory,
+          environment: relay.variables,
           flags: [`--backup-url=${url}`],
         });
         const revision = await connect(t, member).put('a', 'b');

@@ -53,8 +53,10 @@ export async function startMinio(
       stdio: 'ignore',
       env: {
         ...process.env,
-        ...{ MINIO_ROOT_USER: accessKeyId, MINIO_ROOT_PASSWORD: secretAccessKey },
-        ...{ MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
+        MINIO_ROOT_USER: accessKeyId,
+        MINIO_ROOT_PASSWORD: secretAccessKey,
+        MINIO_BROWSER: 'off',
+        MINIO_UPDATE: 'off',
       },
     },
   );

@@ -54,7 +54,8 @@ async function storageAt(context: TestContext, listener: RequestListener): Promi
   return openStorage('s3://backups', {
     ...NO_CREDENTIALS,
     AWS_ENDPOINT_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    ...{ AWS_ACCESS_KEY_ID: 'somebody', AWS_SECRET_ACCESS_KEY: 'secret' },
+    AWS_ACCESS_KEY_ID: 'somebody',
+    AWS_SECRET_ACCESS_KEY: 'secret',
   });
 }
 
@@ -85,7 +86,8 @@ test('an answer that ends in the middle is asked for again', async (context) => 
   const storage = await storageAt(context, (_, response) => {
     calls++;
     response.writeHead(206, {
-      ...{ 'content-length': content.length, 'content-range': `bytes 0-99999/${content.length}` },
+      'content-length': content.length,
+      'content-range': `bytes 0-99999/${content.length}`,
     });
     if (calls > 1) response.end(content);
     else response.write(content.subarray(0, 50_000), () => response.destroy());

@@ -186,7 +186,9 @@ export class SavedMember implements BackupSource {
     let isOpen = true;
     const content = Buffer.from('the whole store');
     return {
-      ...{ ...this.position, unixMs: this.clock.unixMs(), sizeBytes: content.length },
+      ...this.position,
+      unixMs: this.clock.unixMs(),
+      sizeBytes: content.length,
       async *blocks() {
         yield content;
       },

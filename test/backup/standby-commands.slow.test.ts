@@ -79,8 +79,13 @@ test('"promote" without a store prints a restore that takes its place', async (t
   mkdirSync(join(dataDirectory, 'standby'), { recursive: true });
   const standby = [url, keyFlag, `--data-dir=${dataDirectory}`];
   const promote = [
-    ...['backup', 'promote', ...standby, '--name=b', '--bump-revision=100'],
-    ...[`--initial-cluster=b=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
+    'backup',
+    'promote',
+    ...standby,
+    '--name=b',
+    '--bump-revision=100',
+    `--initial-cluster=b=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
   ];
   assert.match((await etcdutl(...promote, '--position=1/1')).stderr, /cluster without data/);
   const { stderr } = await etcdutl(...promote);

@@ -157,11 +157,13 @@ describe('a standby', { concurrency: 3 }, () => {
     await member.kill();
     rmSync(member.dataDirectory, { recursive: true });
     const restored = await etcdutl(
-      ...['backup', 'restore', url, '--revision=2', `--data-dir=${member.dataDirectory}`],
-      ...[
-        `--initial-cluster=default=${member.peerUrl}`,
-        `--initial-advertise-peer-urls=${member.peerUrl}`,
-      ],
+      'backup',
+      'restore',
+      url,
+      '--revision=2',
+      `--data-dir=${member.dataDirectory}`,
+      `--initial-cluster=default=${member.peerUrl}`,
+      `--initial-advertise-peer-urls=${member.peerUrl}`,
     );
     assert.equal(restored.exitCode, 0, restored.stderr);
     await member.start();

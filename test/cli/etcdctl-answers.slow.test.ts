@@ -177,8 +177,12 @@ test('a watch ends if the server cannot serve it, and goes on after all other er
     const complaint = `watch was canceled (${reason})\nError: watch is canceled by the server\n`;
     assert.deepEqual([code, stderr, answers.length], [5, complaint, 0]);
     assert.deepEqual(JSON.parse(stdout), {
-      ...{ Header: {}, Events: null, CompactRevision: 0 },
-      ...{ Canceled: true, Created: false, CancelReason: '' },
+      Header: {},
+      Events: null,
+      CompactRevision: 0,
+      Canceled: true,
+      Created: false,
+      CancelReason: '',
     });
   }
 });

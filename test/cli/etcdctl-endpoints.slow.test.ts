@@ -82,8 +82,13 @@ async function startReadable(context: TestContext, answer: () => number) {
 
 function connectionTo(context: TestContext, endpoints: readonly string[]): Connection {
   const connection = new Connection({
-    ...{ endpoints, tls: undefined, dialTimeoutMs: 0, keepaliveTimeMs: 0, keepaliveTimeoutMs: 0 },
-    ...{ maxRequestBytes: 0, maxReceiveBytes: 0 },
+    endpoints,
+    tls: undefined,
+    dialTimeoutMs: 0,
+    keepaliveTimeMs: 0,
+    keepaliveTimeoutMs: 0,
+    maxRequestBytes: 0,
+    maxReceiveBytes: 0,
   });
   context.after(() => connection.close());
   return connection;

@@ -45,8 +45,11 @@ test('an endpoint may be spelled as for the stock etcdctl', async (t) => {
   if (stock === undefined) return;
   const { clientPort: port } = await startMember(t);
   for (const endpoint of [
-    ...[`HTTP://127.0.0.1:${port}`, `http://u:p@127.0.0.1:${port}/v3?a#b`, `:${port}`],
-    ...[`http://localhost:${port}?a`, `[::ffff:127.0.0.1]:0${port}`],
+    `HTTP://127.0.0.1:${port}`,
+    `http://u:p@127.0.0.1:${port}/v3?a#b`,
+    `:${port}`,
+    `http://localhost:${port}?a`,
+    `[::ffff:127.0.0.1]:0${port}`,
   ]) {
     const args = [`--endpoints=${endpoint}`, '--dial-timeout=20s', 'put', 'k', 'v'];
     const results: CommandResult[] = await Promise.all([

@@ -15,8 +15,13 @@ const NEVER = new AbortController().signal;
 
 function connect(t: TestContext, endpoint: string): Connection {
   const connection = new Connection({
-    ...{ endpoints: [endpoint], tls: undefined, dialTimeoutMs: 5000 },
-    ...{ keepaliveTimeMs: 0, keepaliveTimeoutMs: 0, maxRequestBytes: 0, maxReceiveBytes: 0 },
+    endpoints: [endpoint],
+    tls: undefined,
+    dialTimeoutMs: 5000,
+    keepaliveTimeMs: 0,
+    keepaliveTimeoutMs: 0,
+    maxRequestBytes: 0,
+    maxReceiveBytes: 0,
   });
   t.after(() => connection.close());
   return connection;

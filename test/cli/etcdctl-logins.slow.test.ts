@@ -17,8 +17,13 @@ test('who is not known any more logs in again, and repeats what he asked for', a
   await client.call(methods.userGrantRole, { user: 'root', role: 'root' });
   await client.call(methods.authEnable, {});
   const connection = new Connection({
-    ...{ endpoints: [member.clientAddress], tls: undefined, dialTimeoutMs: 5000 },
-    ...{ keepaliveTimeMs: 0, keepaliveTimeoutMs: 0, maxRequestBytes: 0, maxReceiveBytes: 0 },
+    endpoints: [member.clientAddress],
+    tls: undefined,
+    dialTimeoutMs: 5000,
+    keepaliveTimeMs: 0,
+    keepaliveTimeoutMs: 0,
+    maxRequestBytes: 0,
+    maxReceiveBytes: 0,
   });
   t.after(() => connection.close());
   let logins = 0;

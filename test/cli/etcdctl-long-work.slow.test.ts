@@ -23,7 +23,9 @@ async function run(member: Member, args: readonly string[], settings: Settings) 
     stdout += bytes.toString();
   };
   const code = await runEtcdctl(args, {
-    ...{ stdin: process.stdin, write, writeOrDrop: write },
+    stdin: process.stdin,
+    write,
+    writeOrDrop: write,
     writeError(text) {
       stderr += text;
     },

@@ -202,7 +202,10 @@ test('sizes are printed for people', () => {
 
 test('a table has straight borders, whatever is in it', () => {
   const unhealthy = (endpoint: string, took: string, error: string) => ({
-    ...{ endpoint, healthy: false, took, error },
+    endpoint,
+    healthy: false,
+    took,
+    error,
   });
   const endpoints = [
     unhealthy('a:1', '1ms', 'Active Alarm(s): NOSPACE '),
@@ -363,9 +366,22 @@ describe('against a member', () => {
     await run('del', 'w');
     await watch.until('event "DELETE" "w" ""');
     const expected = [
-      ...['PUT', 'w', '1', 'event "PUT" "w" "1"'],
-      ...['PUT', 'w', '1', 'w', '2', 'event "PUT" "w" "2"'],
-      ...['DELETE', 'w', '2', 'w', '', 'event "DELETE" "w" ""'],
+      'PUT',
+      'w',
+      '1',
+      'event "PUT" "w" "1"',
+      'PUT',
+      'w',
+      '1',
+      'w',
+      '2',
+      'event "PUT" "w" "2"',
+      'DELETE',
+      'w',
+      '2',
+      'w',
+      '',
+      'event "DELETE" "w" ""',
     ];
     assert.equal(watch.output.stdout, `${expected.join('\n')}\n`);
   });

@@ -234,8 +234,14 @@ describe('a snapshot file', () => {
     for (const [index, url] of urls.entries()) {
       const dataDirectory = join(temporaryDirectory(t), 'data');
       const { code, stderr } = await etcdutl(
-        ...['snapshot', 'restore', file, '--data-dir', dataDirectory, `--name=m${index + 1}`],
-        ...[`--initial-cluster=${urls.join(',')}`, '--initial-cluster-token=t'],
+        'snapshot',
+        'restore',
+        file,
+        '--data-dir',
+        dataDirectory,
+        `--name=m${index + 1}`,
+        `--initial-cluster=${urls.join(',')}`,
+        '--initial-cluster-token=t',
         `--initial-advertise-peer-urls=${url.split('=')[1]}`,
       );
       assert.equal(code, 0, stderr);
@@ -266,7 +272,13 @@ describe('a snapshot file', () => {
           `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`,
         ];
         const { code, stderr } = await etcdutl(
-          ...['snapshot', 'restore', file, '--data-dir', dataDirectory, ...own, ...flags],
+          'snapshot',
+          'restore',
+          file,
+          '--data-dir',
+          dataDirectory,
+          ...own,
+          ...flags,
         );
         assert.equal(code, 0, stderr);
         const name = `m${index + 1}`;

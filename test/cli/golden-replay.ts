@@ -49,7 +49,9 @@ export async function etcdctl(
   const write = (given: Uint8Array | string) =>
     void chunks.push(typeof given === 'string' ? bytesOfText(given) : Buffer.from(given));
   const terminal: Terminal = {
-    ...{ stdin: input(), write, writeOrDrop: write },
+    stdin: input(),
+    write,
+    writeOrDrop: write,
     writeError(text) {
       stderr += text;
     },

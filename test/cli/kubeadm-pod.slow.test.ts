@@ -10,9 +10,11 @@ import { repositoryRoot } from '../support/repository.js';
 
 const PKI = '/etc/kubernetes/pki/etcd';
 const MUTUAL_TLS = [
-  ...['--listen-client-urls=https://127.0.0.1:2379,https://127.0.0.2:2379'],
-  ...['--advertise-client-urls=https://127.0.0.2:2379', '--client-cert-auth'],
-  ...[`--cert-file=${PKI}/server.crt`, `--key-file=${PKI}/server.key`],
+  '--listen-client-urls=https://127.0.0.1:2379,https://127.0.0.2:2379',
+  '--advertise-client-urls=https://127.0.0.2:2379',
+  '--client-cert-auth',
+  `--cert-file=${PKI}/server.crt`,
+  `--key-file=${PKI}/server.key`,
   `--trusted-ca-file=${PKI}/ca.crt`,
 ];
 const NEEDS_TLS = /^Error: 127\.0\.0\.1:2379 requires TLS: /;
@@ -32,8 +34,16 @@ async function startPod(t: TestContext, flags: readonly string[]) {
     copyFileSync(join(authority.directory, name), join(pki, name));
   const setUp = 'ip link set lo up && mount --bind "$0/etc" /etc && exec "$@"';
   const member = new RunningCommand('unshare', [
-    ...['--map-root-user', '--mount', '--net', 'sh', '-c', setUp, directory],
-    ...[...program('etcd'), `--data-dir=${directory}/data`, ...flags],
+    '--map-root-user',
+    '--mount',
+    '--net',
+    'sh',
+    '-c',
+    setUp,
+    directory,
+    ...program('etcd'),
+    `--data-dir=${directory}/data`,
+    ...flags,
     '--listen-peer-urls=http://127.0.0.1:2380',
   ]);
   t.after(() => member.signal('SIGKILL'));

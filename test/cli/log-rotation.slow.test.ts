@@ -220,8 +220,11 @@ test('the flags of rotation', async () => {
   const file = '--log-outputs=/tmp/etcd.log';
   const given = '{"maxsize": 7, "MaxAge": 3, "maxbackups": 2, "localtime": true, "compress": true}';
   assert.deepEqual(await rotationOf(file, `--log-rotation-config-json=${given}`), {
-    ...{ maxSizeBytes: 7 * 1024 * 1024, maxAgeDays: 3, maxBackups: 2 },
-    ...{ usesLocalTime: true, compress: true },
+    maxSizeBytes: 7 * 1024 * 1024,
+    maxAgeDays: 3,
+    maxBackups: 2,
+    usesLocalTime: true,
+    compress: true,
   });
   assert.equal((await rotationOf(file))?.maxSizeBytes, 100 * 1024 * 1024);
   const refused: [flags: string[], reason: RegExp][] = [

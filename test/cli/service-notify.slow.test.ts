@@ -74,9 +74,13 @@ test('a start tells the service manager what it waits for, at any log level', as
   });
   const [client, peer, absent] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
   const words = [
-    ...[join(repositoryRoot, 'bin', 'etcd'), `--data-dir=${directory}/data`, '--log-level=error'],
-    ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
-    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+    join(repositoryRoot, 'bin', 'etcd'),
+    `--data-dir=${directory}/data`,
+    '--log-level=error',
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
     `--initial-cluster=default=${peer},absent=${absent}`,
   ];
   const member = new RunningCommand(process.execPath, words, {

@@ -58,9 +58,12 @@ async function serve(t: TestContext, { certFile, keyFile, caFile }: ReturnType<t
   const endpoint = `https://127.0.0.1:${port}`;
   const member = await startMember(t, {
     flags: [
-      ...[`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
-      ...[`--trusted-ca-file=${caFile}`, '--client-cert-auth'],
+      `--listen-client-urls=${endpoint}`,
+      `--advertise-client-urls=${endpoint}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
+      `--trusted-ca-file=${caFile}`,
+      '--client-cert-auth',
     ],
   });
   return { member, endpoint, caFile };
@@ -87,9 +90,12 @@ test('members whose certificates are only for encipherment form a cluster', asyn
     startMember(t, {
       name: `m${index}`,
       flags: [
-        ...[`--listen-peer-urls=${url}`, `--initial-advertise-peer-urls=${url}`],
-        ...[`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`],
-        ...[`--peer-trusted-ca-file=${caFile}`, '--peer-client-cert-auth'],
+        `--listen-peer-urls=${url}`,
+        `--initial-advertise-peer-urls=${url}`,
+        `--peer-cert-file=${certFile}`,
+        `--peer-key-file=${keyFile}`,
+        `--peer-trusted-ca-file=${caFile}`,
+        '--peer-client-cert-auth',
         `--initial-cluster=m0=${urls[0]},m1=${urls[1]}`,
       ],
     });

@@ -20,7 +20,8 @@ export function etcdctlArguments({ endpoint, caFile, files, skipsVerification }:
     ...(caFile === undefined ? [] : [`--cacert=${caFile}`]),
     ...(files === undefined ? [] : [`--cert=${files.certFile}`, `--key=${files.keyFile}`]),
     ...(skipsVerification === true ? ['--insecure-skip-tls-verify'] : []),
-    ...['--dial-timeout=5s', '--command-timeout=5s'],
+    '--dial-timeout=5s',
+    '--command-timeout=5s',
   ];
 }
 

@@ -80,8 +80,10 @@ test('our etcdctl trusts whom the system trusts, whatever options Node has', asy
   const url = `https://127.0.0.1:${port}`;
   await startMember(t, {
     flags: [
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
     ],
   });
   const { caFile } = authority;
@@ -111,8 +113,10 @@ test('our etcdctl trusts a CA without the one that vouches for it', async (t) =>
   const url = `https://127.0.0.1:${port}`;
   await startMember(t, {
     flags: [
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
     ],
   });
   const client = { endpoint: url, caFile: department.caFile };
@@ -127,8 +131,12 @@ test('our etcdctl goes by the names in a certificate as Go does', async (t) => {
   const { port } = await start(t, { ...PLAIN, ...files });
   const dial = async (serverName: string): Promise<void> => {
     const settings = tlsSettings({
-      ...{ certFile: '', keyFile: '', caFile: authority.caFile, serverName },
-      ...{ insecureTransport: true, insecureSkipVerify: false },
+      certFile: '',
+      keyFile: '',
+      caFile: authority.caFile,
+      serverName,
+      insecureTransport: true,
+      insecureSkipVerify: false,
     });
     assert.ok(settings !== undefined);
     const socket = dialTls({ host: '127.0.0.1', port }, settings);
@@ -150,8 +158,10 @@ test('curl and openssl find the versions, ciphers and protocols that the flags s
   const url = `https://127.0.0.1:${port}`;
   await startMember(t, {
     flags: [
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
       '--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384',
     ],
   });
@@ -189,9 +199,12 @@ test('--auto-tls makes a certificate that clients can be told to trust, and keep
   const [port = 0, peerPort = 0] = await freePorts(2);
   const [url, peerUrl] = [`https://127.0.0.1:${port}`, `https://127.0.0.1:${peerPort}`];
   const flags = [
-    ...['--auto-tls', '--peer-auto-tls'],
-    ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-    ...[`--listen-peer-urls=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
+    '--auto-tls',
+    '--peer-auto-tls',
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=default=${peerUrl}`,
   ];
   const member = await startMember(t, { flags });

@@ -15,7 +15,9 @@ import { requireOwnEtcdctl } from './tls-client.js';
 /** With timeouts that outlast the test, only a command that does not wait can pass. */
 const etcdctl = (endpoints: string, line: string) =>
   runCommand(requireOwnEtcdctl(), [
-    ...[`--endpoints=${endpoints}`, '--command-timeout=1h', '--dial-timeout=1h'],
+    `--endpoints=${endpoints}`,
+    '--command-timeout=1h',
+    '--dial-timeout=1h',
     ...line.split(' '),
   ]);
 
@@ -24,8 +26,15 @@ test('a plain call to a TLS port says so at once', async (t) => {
   const [first = '', second = ''] = node.endpoints.map((url) => new URL(url).host);
   const advice = `${first} requires TLS: use https://${first} with --cacert, and --cert and --key`;
   for (const line of [
-    ...['get a', 'put a b', 'watch a', 'lease keep-alive 1', 'lock a', 'get a --user=a:b'],
-    ...['endpoint health', 'endpoint status', `snapshot save ${join(temporaryDirectory(t), 'db')}`],
+    'get a',
+    'put a b',
+    'watch a',
+    'lease keep-alive 1',
+    'lock a',
+    'get a --user=a:b',
+    'endpoint health',
+    'endpoint status',
+    `snapshot save ${join(temporaryDirectory(t), 'db')}`,
   ]) {
     const { stderr, exitCode } = await etcdctl(first, line);
     assert.ok(exitCode !== 0 && exitCode !== null && stderr.includes(advice), `${line}: ${stderr}`);

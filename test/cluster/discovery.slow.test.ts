@@ -176,12 +176,15 @@ async function startSecureRegistry(t: TestContext, name: string): Promise<string
   const url = `https://127.0.0.1:${port}`;
   await startMember(t, {
     flags: [
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
     ],
   });
   return [
-    ...['--discovery-token=unknown', `--discovery-endpoints=127.0.0.1:${port}`],
+    '--discovery-token=unknown',
+    `--discovery-endpoints=127.0.0.1:${port}`,
     `--discovery-cacert=${authority.caFile}`,
   ];
 }

@@ -66,7 +66,8 @@ test('members are added, promoted, moved and removed by stock etcdctl', async (c
   fourth = new Member({
     name: 'four',
     dataDirectory: join(temporaryDirectory(context), 'four'),
-    ...{ clientPort, peerPort },
+    clientPort,
+    peerPort,
     flags: [`--initial-cluster=${initialCluster}`, '--initial-cluster-state=existing'],
   });
   await fourth.start();

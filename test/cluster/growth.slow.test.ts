@@ -170,9 +170,12 @@ test('a learner needs one snapshot, though more is written meanwhile than fits i
   const gate = await gateForSnapshots(context, peerPort);
   await client.call(Cluster.methods.memberAdd, { peerUrls: [gate.url], isLearner: true });
   const joining = start(context, {
-    ...{ name: 'learner', peerPort, readyTimeoutMs: 90_000 },
+    name: 'learner',
+    peerPort,
+    readyTimeoutMs: 90_000,
     flags: [
-      ...[...flags, '--initial-cluster-state=existing'],
+      ...flags,
+      '--initial-cluster-state=existing',
       `--initial-advertise-peer-urls=${gate.url}`,
       `--initial-cluster=${leader.name}=${leader.peerUrl},learner=${gate.url}`,
     ],

@@ -31,7 +31,9 @@ test('users log in at a learner with --learner-reads, and it counts as healthy',
   // The machine may be busy.
   const options = ['--user=root:root', '--command-timeout=60s', '--dial-timeout=60s'];
   const { stdout, stderr } = await etcdctl([
-    ...['endpoint', 'health', `--endpoints=${learner.clientAddress}`],
+    'endpoint',
+    'health',
+    `--endpoints=${learner.clientAddress}`,
     ...options,
   ]);
   assert.match(stdout.toString() + stderr, /is healthy/);

@@ -22,8 +22,15 @@ async function setUp(t: TestContext, ...variables: string[]) {
   const machine = await LanMachine.createSwitch(t);
   const directory = temporaryDirectory(t);
   const words = (program: string, line: string): string[] => [
-    ...['env', 'NO_PROXY=', 'no_proxy=', 'http_proxy=', 'https_proxy=', ...variables],
-    ...[process.execPath, join(repositoryRoot, 'bin', program), ...line.trim().split(/\s+/)],
+    'env',
+    'NO_PROXY=',
+    'no_proxy=',
+    'http_proxy=',
+    'https_proxy=',
+    ...variables,
+    process.execPath,
+    join(repositoryRoot, 'bin', program),
+    ...line.trim().split(/\s+/),
   ];
   return {
     machine,

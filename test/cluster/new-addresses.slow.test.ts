@@ -16,12 +16,10 @@ async function site(t: TestContext, directory: string, origin = 'http://127.0.0.
   const urlOf = (index: number): string => `${origin}:${ports[index]}`;
   const member = (index: number, name: string, flags: string[]): Member => {
     const made = new Member({
-      ...{
-        name,
-        dataDirectory: join(directory, name),
-        peerPort: ports[index] ?? 0,
-        clientPort: ports[index + 2] ?? 0,
-      },
+      name,
+      dataDirectory: join(directory, name),
+      peerPort: ports[index] ?? 0,
+      clientPort: ports[index + 2] ?? 0,
       flags: [
         `--listen-peer-urls=${urlOf(index)}`,
         `--initial-advertise-peer-urls=${urlOf(index)}`,
@@ -109,8 +107,11 @@ test('with users and TLS, the members wait for certificates that have the new ad
   const here = await site(t, directory, 'https://127.0.0.1');
   const there = await site(t, directory, 'https://127.0.0.2');
   const flags = [
-    ...[`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`, '--peer-client-cert-auth'],
-    ...[`--peer-trusted-ca-file=${authority.caFile}`, '--bcrypt-cost=4'],
+    `--peer-cert-file=${certFile}`,
+    `--peer-key-file=${keyFile}`,
+    '--peer-client-cert-auth',
+    `--peer-trusted-ca-file=${authority.caFile}`,
+    '--bcrypt-cost=4',
   ];
   const before = here.members(...flags, `--initial-cluster=${here.list}`);
   await start(before);

@@ -26,12 +26,15 @@ test('three machines are killed under load, get new addresses, and have every ac
     }
     const members = machines.map(({ n, place }) =>
       place.launch(
-        ...[...node('bin/etcd'), `--name=m${n}`, `--data-dir=${directory}/m${n}`],
+        ...node('bin/etcd'),
+        `--name=m${n}`,
+        `--data-dir=${directory}/m${n}`,
         ...['listen', 'advertise'].map((use) => `--${use}-client-urls=http://${net}.${n}:2379`),
         ...['listen', 'initial-advertise'].map(
           (use) => `--${use}-peer-urls=http://${net}.${n}:2380`,
         ),
-        ...[`--initial-cluster=${listOf(OLD)}`, ...flags],
+        `--initial-cluster=${listOf(OLD)}`,
+        ...flags,
       ),
     );
     for (const member of members) await member.waitForError('ready to serve client requests');

@@ -20,7 +20,10 @@ test('a machine that is lost is replaced by one command', async (context) => {
   const [peerPort = 0] = await freePorts(1);
   const command = new RunningCommand(ETCDCTL, [
     `--endpoints=${first.clientAddress}`,
-    ...['member', 'replace', lost.name, `--peer-urls=http://127.0.0.1:${peerPort}`],
+    'member',
+    'replace',
+    lost.name,
+    `--peer-urls=http://127.0.0.1:${peerPort}`,
   ]);
   await command.waitForOutput('ETCD_INITIAL_CLUSTER_STATE="existing"', 60_000);
   const environment = Object.fromEntries(
@@ -91,8 +94,11 @@ test('nothing is removed for a new member that could not be added', async (conte
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
   const replace = (asked: string, name: string, peerUrl: string): Promise<CommandResult> =>
     runCommand(ETCDCTL, [
-      ...[`--endpoints=${asked}`, 'member', 'replace'],
-      ...[name, `--peer-urls=${peerUrl}`],
+      `--endpoints=${asked}`,
+      'member',
+      'replace',
+      name,
+      `--peer-urls=${peerUrl}`,
     ]);
   const [peerPort = 0, learnerPort = 0] = await freePorts(2);
   const peerUrl = `http://127.0.0.1:${peerPort}`;

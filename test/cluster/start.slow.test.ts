@@ -160,7 +160,9 @@ test('--force-new-cluster is refused while the others have a quorum, and works w
   const { name, dataDirectory, peerUrl } = first;
   const forced = () =>
     startMember(context, {
-      ...{ name, dataDirectory, peerPort: Number(new URL(peerUrl).port) },
+      name,
+      dataDirectory,
+      peerPort: Number(new URL(peerUrl).port),
       flags: ['--force-new-cluster'],
     });
   await assert.rejects(forced(), /2 of the 2 other members answer.*remove --force-new-cluster/);

@@ -117,7 +117,12 @@ test('clients of all kinds, in the clear and over TLS', { timeout: 120_000 }, as
       if (curl === undefined) return;
       const words = ['-sS', '--http2-prior-knowledge', '--cacert', endpoint.caFile];
       const asked = await runCommand(curl, [
-        ...[...words, '-i', ...GRPC_HEADERS, '--data-binary', `@${endpoint.body}`, path],
+        ...words,
+        '-i',
+        ...GRPC_HEADERS,
+        '--data-binary',
+        `@${endpoint.body}`,
+        path,
       ]);
       assert.match(asked.stdout, /^HTTP\/2 200/, asked.stderr);
       assert.match(asked.stdout, /grpc-status: 0/);

@@ -189,8 +189,12 @@ test('behind TLS, the common name of a certificate is the user', async (context)
   await startMember(context, {
     clientPort: port,
     flags: [
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, '--bcrypt-cost=4'],
-      ...[`--cert-file=${own.certFile}`, `--key-file=${own.keyFile}`, '--client-cert-auth'],
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      '--bcrypt-cost=4',
+      `--cert-file=${own.certFile}`,
+      `--key-file=${own.keyFile}`,
+      '--client-cert-auth',
       `--trusted-ca-file=${authority.caFile}`,
     ],
   });
@@ -219,7 +223,9 @@ test('behind TLS, the common name of a certificate is the user', async (context)
   // Browsers and curl speak HTTP/2 here; they say that they know HTTP/1.1 too.
   const { certFile, keyFile } = authority.issue('tenant');
   const session = connect(url, {
-    ...{ ca, cert: readFileSync(certFile), key: readFileSync(keyFile) },
+    ca,
+    cert: readFileSync(certFile),
+    key: readFileSync(keyFile),
     allowHTTP1: true,
   } as SecureClientSessionOptions);
   const stream = session.request({ ':method': 'POST', ':path': '/v3/kv/range' });

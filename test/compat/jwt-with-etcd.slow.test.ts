@@ -18,11 +18,18 @@ type Pair = { readonly privateKey: KeyObject; readonly publicKey: KeyObject };
 const rsa = (): Pair => generateKeyPairSync('rsa', { modulusLength: 2048 });
 const ec = (namedCurve: string) => (): Pair => generateKeyPairSync('ec', { namedCurve });
 const KEYS: Readonly<Record<string, () => Pair>> = {
-  ...{ RS256: rsa, PS384: rsa, ES256: ec('P-256'), EdDSA: () => generateKeyPairSync('ed25519') },
+  RS256: rsa,
+  PS384: rsa,
+  ES256: ec('P-256'),
+  EdDSA: () => generateKeyPairSync('ed25519'),
   ...(process.env.KVORUM_TEST_LONG === '1'
     ? {
-        ...{ RS384: rsa, RS512: rsa, PS256: rsa, PS512: rsa },
-        ...{ ES384: ec('P-384'), ES512: ec('P-521') },
+        RS384: rsa,
+        RS512: rsa,
+        PS256: rsa,
+        PS512: rsa,
+        ES384: ec('P-384'),
+        ES512: ec('P-521'),
       }
     : {}),
 };

@@ -18,10 +18,14 @@ async function startWithCertificates(t: TestContext) {
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
   const address = `127.0.0.1:${clientPort}`;
   const member = new Member({
-    ...{ clientPort, peerPort, dataDirectory: join(temporaryDirectory(t), 'data') },
+    clientPort,
+    peerPort,
+    dataDirectory: join(temporaryDirectory(t), 'data'),
     flags: [
-      ...['--client-cert-auth', `--trusted-ca-file=${authority.caFile}`],
-      ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+      '--client-cert-auth',
+      `--trusted-ca-file=${authority.caFile}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
       `--listen-client-urls=https://${address}`,
       `--advertise-client-urls=https://${address}`,
     ],

@@ -299,7 +299,9 @@ test('a leader’s snapshot brings users, who can log in at once', async (contex
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   await client.call(ClusterService.methods.memberAdd, { peerUrls: [peerUrl] }, root);
   const own = await startMember(context, {
-    ...{ name: 'own', clientPort, peerPort },
+    name: 'own',
+    clientPort,
+    peerPort,
     flags: [
       `--initial-cluster=etcd=${etcd.peerUrl},own=${peerUrl}`,
       '--initial-cluster-state=existing',

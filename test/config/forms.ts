@@ -41,17 +41,28 @@ const setting = fc.oneof(
 );
 
 const OTHER_LINES = [
-  ...['', '  ', '# comment', '  # "comment', 'max-wals: 3', 'max-wals:\t0x3 # c', 'pre-vote: No'],
-  ...['cors: "*"#c', 'x: [\na, "b"\n]', 'x: {\n\ta: [1,#c\n2],\n}', "x: [a'b, c\"d,\n'e\nf']"],
-  ...[
-    'x:\n- a\n- b: "c\nd"',
-    'x:\n  y: [\n]',
-    '? x\n: y',
-    'x: &m {logger: m}\n<<: *m',
-    'x: a\n  "b',
-  ],
-  ...['<<: [{logger: first}, {logger: second}]', 'x: &a old\nlogger: *a', 'LOGGER: capital'],
-  ...['x: |\n  "a\n  [', 'client-transport-security:\n  auto-tls: false', 'x: [a: b, {c}, ]'],
+  '',
+  '  ',
+  '# comment',
+  '  # "comment',
+  'max-wals: 3',
+  'max-wals:\t0x3 # c',
+  'pre-vote: No',
+  'cors: "*"#c',
+  'x: [\na, "b"\n]',
+  'x: {\n\ta: [1,#c\n2],\n}',
+  "x: [a'b, c\"d,\n'e\nf']",
+  'x:\n- a\n- b: "c\nd"',
+  'x:\n  y: [\n]',
+  '? x\n: y',
+  'x: &m {logger: m}\n<<: *m',
+  'x: a\n  "b',
+  '<<: [{logger: first}, {logger: second}]',
+  'x: &a old\nlogger: *a',
+  'LOGGER: capital',
+  'x: |\n  "a\n  [',
+  'client-transport-security:\n  auto-tls: false',
+  'x: [a: b, {c}, ]',
 ];
 const otherLines = some(oneOf(...OTHER_LINES.map((line) => `${line}\n`)), 3, 0);
 
@@ -119,8 +130,15 @@ export const url = inTurn(
 
 /** Hosts for which no name server is asked. */
 const host = oneOf(
-  ...['127.0.0.1', '127.0.0.2', '[::ffff:127.0.0.1]', '[::FFFF:7f00:1]', '[::1]', '[0:0::0001]'],
-  ...['[fd00::a]', '[FD00:0:0:0:0:0:0:A]', 'localhost'],
+  '127.0.0.1',
+  '127.0.0.2',
+  '[::ffff:127.0.0.1]',
+  '[::FFFF:7f00:1]',
+  '[::1]',
+  '[0:0::0001]',
+  '[fd00::a]',
+  '[FD00:0:0:0:0:0:0:A]',
+  'localhost',
 );
 const peerUrl = inTurn(mostly('http://', 'HTTP://', 'https://'), host, mostly(':1', ':2', ':01'));
 

@@ -249,16 +249,26 @@ test('the kind of token comes with its options', async () => {
   assert.deepEqual(await tokenOf('--auth-token='), { kind: 'none' });
   const options = 'sign-method=ES256,pub-key=a.pem,priv-key=b.pem,ttl=1h,x=y';
   assert.deepEqual(await tokenOf(`--auth-token=jwt,${options}`), {
-    ...{ kind: 'jwt', signMethod: 'ES256', publicKeyFile: 'a.pem', privateKeyFile: 'b.pem' },
-    ...{ ttlMs: 3_600_000, unknownOptions: ['x'] },
+    kind: 'jwt',
+    signMethod: 'ES256',
+    publicKeyFile: 'a.pem',
+    privateKeyFile: 'b.pem',
+    ttlMs: 3_600_000,
+    unknownOptions: ['x'],
   });
 });
 
 test('what etcd finds only when it starts is called "discovery failed"', async () => {
   const cases: readonly [string[], string][] = [
     ...[
-      ...['x', 'simple,a=b=c', 'simple,a=b,a=b', 'simple,a', 'jwt', 'jwt,sign-method=X'],
-      ...['jwt,sign-method=RS256,ttl=5', 'jwt,sign-method=RS256,ttl=x'],
+      'x',
+      'simple,a=b=c',
+      'simple,a=b,a=b',
+      'simple,a',
+      'jwt',
+      'jwt,sign-method=X',
+      'jwt,sign-method=RS256,ttl=5',
+      'jwt,sign-method=RS256,ttl=x',
     ].map((token): [string[], string] => [[`--auth-token=${token}`], 'auth: invalid auth options']),
     [['--auth-token=jwt,sign-method=none'], 'unsupported signing method: *jwt.signingMethodNone'],
     [
@@ -392,11 +402,22 @@ test('an empty file and JSON are files, too', async () => {
 
 test('wrong types in a file are errors', async () => {
   const texts = [
-    ...['name: 123', 'snapshot-count: -1', 'snapshot-count: 1.5', 'pre-vote: "true"'],
-    ...['warning-apply-duration: 5x', 'log-outputs: {a: b}', 'log-outputs: [1]', '- a', 'foo: [1'],
-    ...['max-concurrent-streams: 4294967296', 'peer-transport-security: 1', 'feature-gates: X'],
-    ...['peer-transport-security: []', 'client-transport-security: {auto-tls: 1}'],
-    ...['initial-cluster-state: x', 'name: 1\nname: 2'],
+    'name: 123',
+    'snapshot-count: -1',
+    'snapshot-count: 1.5',
+    'pre-vote: "true"',
+    'warning-apply-duration: 5x',
+    'log-outputs: {a: b}',
+    'log-outputs: [1]',
+    '- a',
+    'foo: [1',
+    'max-concurrent-streams: 4294967296',
+    'peer-transport-security: 1',
+    'feature-gates: X',
+    'peer-transport-security: []',
+    'client-transport-security: {auto-tls: 1}',
+    'initial-cluster-state: x',
+    'name: 1\nname: 2',
   ];
   for (const text of texts) {
     const error = await failure(fromFile(text));

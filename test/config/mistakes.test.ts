@@ -26,8 +26,19 @@ async function refusal(given: Given): Promise<string> {
 
 test('a size has decimal or binary units, or none', async () => {
   const sizes = {
-    ...{ '8G': 8e9, '8GB': 8e9, '8g': 8e9, '8Gi': 2 ** 33, '8GiB': 2 ** 33, '1.5Mi': 1572864 },
-    ...{ '4.1M': 4_100_000, '2k': 2000, '1T': 1e12, '512B': 512, '512': 512, '0x1B': 27, '-1': -1 },
+    '8G': 8e9,
+    '8GB': 8e9,
+    '8g': 8e9,
+    '8Gi': 2 ** 33,
+    '8GiB': 2 ** 33,
+    '1.5Mi': 1572864,
+    '4.1M': 4_100_000,
+    '2k': 2000,
+    '1T': 1e12,
+    '512B': 512,
+    '512': 512,
+    '0x1B': 27,
+    '-1': -1,
   };
   for (const [text, sizeBytes] of Object.entries(sizes)) {
     const { config } = await load({ line: `--quota-backend-bytes ${text}` });

@@ -17,8 +17,14 @@ test('a list of addresses may come from an environment file or a log', () => {
     ['[::1]:1', '[fe80::1]'],
   ]) {
     for (const list of [
-      ...[`${a},${b}`, `"${a},${b}"\r`, `'${a}, ${b}'`, `"${a}","${b}"`, `${a},${b},`],
-      ...[`["${a}", "${b}"]`, `[${a} ${b}]`, `${a}\n${b}\n`],
+      `${a},${b}`,
+      `"${a},${b}"\r`,
+      `'${a}, ${b}'`,
+      `"${a}","${b}"`,
+      `${a},${b},`,
+      `["${a}", "${b}"]`,
+      `[${a} ${b}]`,
+      `${a}\n${b}\n`,
     ]) {
       assert.deepEqual(splitAddresses(list), [a, b], list);
     }

@@ -4,8 +4,11 @@ import { describeSettings, loadConfig } from '../../src/config/index.js';
 
 test('the settings that a member goes by have the names of their flags, and no secret', async () => {
   const argv = [
-    ...['--name=m1', '--listen-client-urls=http://127.0.0.1:1', '--auto-compaction-retention=1h'],
-    ...['--advertise-client-urls=http://127.0.0.1:1', '--discovery-password=secret'],
+    '--name=m1',
+    '--listen-client-urls=http://127.0.0.1:1',
+    '--auto-compaction-retention=1h',
+    '--advertise-client-urls=http://127.0.0.1:1',
+    '--discovery-password=secret',
   ];
   const request = await loadConfig(
     argv,

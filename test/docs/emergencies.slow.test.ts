@@ -25,8 +25,12 @@ import { assertOneCluster, type Host, MOMENT, recipeIn, UNDER_SYSTEMD } from './
 import { Shell } from './shell.js';
 
 const DIRECTORIES = [
-  ...['etc/default', 'mnt/backups/etcd', 'mnt/var/lib/etcd', 'programs'],
-  ...['var/lib/etcd', 'var/log/etcd'],
+  'etc/default',
+  'mnt/backups/etcd',
+  'mnt/var/lib/etcd',
+  'programs',
+  'var/lib/etcd',
+  'var/log/etcd',
 ];
 const PORTS = ['2379', '2380', '2381'];
 
@@ -90,7 +94,11 @@ async function createMachine(cleanup: Cleanup, name = 'master1'): Promise<Machin
       .replace(/\/(?:etc|mnt|var)\//g, (directory) => root + directory);
   const shell = new Shell(cleanup, { directory: root, programDirectory, translate });
   return {
-    ...{ name, root, translate, shell, peerUrl: translate('http://127.0.0.1:2380') },
+    name,
+    root,
+    translate,
+    shell,
+    peerUrl: translate('http://127.0.0.1:2380'),
     async attempt(script) {
       // `status` would wait for a lost member as long as this shell lets a command take.
       const usual = script.replace(/^kvorum status/, 'env -u ETCDCTL_COMMAND_TIMEOUT $&');

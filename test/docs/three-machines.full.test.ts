@@ -43,8 +43,16 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
   const homes = temporaryDirectory(t);
   writeFileSync(join(homes, 'ssh'), SSH, { mode: 0o755 });
   const shell = (n: number, script: string): string[] => [
-    ...['env', '-i', '-C', join(homes, `10.0.0.${n}`), `PATH=${programs}:/usr/bin:/bin`],
-    ...[`RSYNC_RSH=${join(homes, 'ssh')}`, 'bash', '--norc', '-ec', script],
+    'env',
+    '-i',
+    '-C',
+    join(homes, `10.0.0.${n}`),
+    `PATH=${programs}:/usr/bin:/bin`,
+    `RSYNC_RSH=${join(homes, 'ssh')}`,
+    'bash',
+    '--norc',
+    '-ec',
+    script,
   ];
   const boot = async (machine: LanMachine, n: number): Promise<LanMachine> => {
     mkdirSync(join(homes, `10.0.0.${n}`));

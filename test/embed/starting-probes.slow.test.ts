@@ -25,12 +25,18 @@ describe('probes at the client port', () => {
     const metricsUrl = `http://127.0.0.1:${metricsPort}`;
     const flags = [`--initial-cluster=${cluster}`];
     const first = new Member({
-      ...{ name: 'a', dataDirectory: join(directory, 'a'), clientPort, peerPort },
+      name: 'a',
+      dataDirectory: join(directory, 'a'),
+      clientPort,
+      peerPort,
       flags: [...flags, `--listen-metrics-urls=${metricsUrl}`],
     });
     const other = new Member({
-      ...{ name: 'b', dataDirectory: join(directory, 'b'), flags },
-      ...{ clientPort: otherClientPort, peerPort: otherPeerPort },
+      name: 'b',
+      dataDirectory: join(directory, 'b'),
+      flags,
+      clientPort: otherClientPort,
+      peerPort: otherPeerPort,
     });
     test.after(() => Promise.all([first.kill(), other.kill()]));
     const started = first.start();

@@ -33,11 +33,18 @@ test('members with a witness, a backup, leases, watches and users leave no timer
   const start = async (at: number) => {
     const request = await loadConfig(
       [
-        ...[`--name=m${at}`, `--data-dir=${temporaryDirectory(t)}`, '--bcrypt-cost=4'],
-        ...[`--listen-peer-urls=${urls[at]}`, `--initial-advertise-peer-urls=${urls[at]}`],
-        ...[`--listen-client-urls=${urls[at + 2]}`, `--advertise-client-urls=${urls[at + 2]}`],
-        ...[`--initial-cluster=m0=${urls[0]},m1=${urls[1]}`, '--auto-compaction-retention=1h'],
-        ...[`--witness-url=${share}`, `--backup-url=${share}`, '--leader-priority=1'],
+        `--name=m${at}`,
+        `--data-dir=${temporaryDirectory(t)}`,
+        '--bcrypt-cost=4',
+        `--listen-peer-urls=${urls[at]}`,
+        `--initial-advertise-peer-urls=${urls[at]}`,
+        `--listen-client-urls=${urls[at + 2]}`,
+        `--advertise-client-urls=${urls[at + 2]}`,
+        `--initial-cluster=m0=${urls[0]},m1=${urls[1]}`,
+        '--auto-compaction-retention=1h',
+        `--witness-url=${share}`,
+        `--backup-url=${share}`,
+        '--leader-priority=1',
       ],
       {},
     );

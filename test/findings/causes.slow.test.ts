@@ -22,8 +22,13 @@ import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
 const ONE = { names: ['a'] };
 const PAIR = { names: ['a', 'b'], hasWitness: true };
 const USUAL = {
-  ...{ strictReconfigCheck: true, electionTicks: 10, preVote: true, initialCorruptCheck: false },
-  ...{ stateCheckIntervalMs: 0, corruptCheckTimeMs: 0, compactHashCheckTimeMs: 0 },
+  strictReconfigCheck: true,
+  electionTicks: 10,
+  preVote: true,
+  initialCorruptCheck: false,
+  stateCheckIntervalMs: 0,
+  corruptCheckTimeMs: 0,
+  compactHashCheckTimeMs: 0,
 };
 
 const serverOf = (machine: SimMachine): GuardedServer => machine.server ?? assert.fail();

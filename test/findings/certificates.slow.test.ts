@@ -27,8 +27,10 @@ test('certificates that end', async (t) => {
   const [metricsPort, peerPort] = await freePorts(2);
   const { clientUrl } = await startMember(t, {
     flags: [
-      ...[`--cert-file=${client.certFile}`, `--key-file=${client.keyFile}`],
-      ...[`--peer-cert-file=${peer.certFile}`, `--peer-key-file=${peer.keyFile}`],
+      `--cert-file=${client.certFile}`,
+      `--key-file=${client.keyFile}`,
+      `--peer-cert-file=${peer.certFile}`,
+      `--peer-key-file=${peer.keyFile}`,
       `--peer-trusted-ca-file=${bundle}`,
       `--listen-metrics-urls=https://127.0.0.1:${metricsPort}`,
       `--listen-peer-urls=https://127.0.0.1:${peerPort}`,

@@ -30,8 +30,11 @@ test('status shows members that disagree, also one that is down, and its check p
     });
   const status = () =>
     runCommand(process.execPath, [
-      ...[join(repositoryRoot, 'bin', 'kvorum'), 'status', '--check'],
-      ...[`--endpoints=${second.clientAddress}`, '--ignore=disk_slow,disk_low,disk_hangs'],
+      join(repositoryRoot, 'bin', 'kvorum'),
+      'status',
+      '--check',
+      `--endpoints=${second.clientAddress}`,
+      '--ignore=disk_slow,disk_low,disk_hangs',
     ]);
   const backup = `: --backup-url is ${url} on m1 but not set on m2, m3\n`;
 

@@ -35,10 +35,18 @@ test("the backup's other flags are compared only among the members that have one
 
 test('each flag that should be equal is named', async () => {
   for (const flag of [
-    ...['--witness-url=s3://b/w', '--quota-backend-bytes=9000', '--max-request-bytes=9000'],
-    ...['--max-txn-ops=9', '--auto-compaction-retention=1h', '--heartbeat-interval=50'],
-    ...['--election-timeout=2000', '--pre-vote=false', '--max-learners=2', '--auto-replace'],
-    ...['--audit-log=stdout', '--auth-token=jwt,priv-key=/k,sign-method=RS256'],
+    '--witness-url=s3://b/w',
+    '--quota-backend-bytes=9000',
+    '--max-request-bytes=9000',
+    '--max-txn-ops=9',
+    '--auto-compaction-retention=1h',
+    '--heartbeat-interval=50',
+    '--election-timeout=2000',
+    '--pre-vote=false',
+    '--max-learners=2',
+    '--auto-replace',
+    '--audit-log=stdout',
+    '--auth-token=jwt,priv-key=/k,sign-method=RS256',
   ]) {
     const pattern = `^settings_differ: ${flag.split('=')[0]} is [^;]+ on a, c but [^;]+ on b$`;
     assert.match(await differences('', flag, ''), RegExp(pattern));

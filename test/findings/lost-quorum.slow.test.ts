@@ -24,15 +24,22 @@ async function machines(t: TestContext, count: number, ca?: TestCa) {
   return ports.slice(0, count).map((clientPort, at) => {
     const url = `${ca ? 'https' : 'http'}://127.0.0.1:${clientPort}`;
     const flags = [
-      ...[`--initial-cluster=${initial}`, '--bcrypt-cost=4'],
-      ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
+      `--initial-cluster=${initial}`,
+      '--bcrypt-cost=4',
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
       ...(files ? [`--cert-file=${files.certFile}`, `--key-file=${files.keyFile}`] : []),
       ...(ca ? [`--trusted-ca-file=${ca.caFile}`, '--client-cert-auth'] : []),
     ];
     const environment: Record<string, string> = {};
     const member = new Member({
-      ...{ name: `m${at + 1}`, clientPort, peerPort: ports[count + at] ?? 0, flags, environment },
-      ...{ dataDirectory: join(temporaryDirectory(t), 'data'), readyTimeoutMs: 300_000 },
+      name: `m${at + 1}`,
+      clientPort,
+      peerPort: ports[count + at] ?? 0,
+      flags,
+      environment,
+      dataDirectory: join(temporaryDirectory(t), 'data'),
+      readyTimeoutMs: 300_000,
     });
     t.after(async () => void (await member.kill()));
     const program = join(repositoryRoot, 'bin', 'kvorum');

@@ -11,7 +11,10 @@ function match(urls: string[][], answers: Record<string, bigint | undefined>): s
     clientUrls,
   }));
   const reports = Object.entries(answers).map(([endpoint, memberId]) => ({
-    ...{ endpoint, verdict: '', findings: [], restricted: false },
+    endpoint,
+    verdict: '',
+    findings: [],
+    restricted: false,
     ...(memberId && {
       status: StatusResponse.decode(StatusResponse.encode({ header: { memberId } })),
     }),

@@ -9,19 +9,20 @@ import { timeline } from './reports.js';
 /** Five voters and the learner `a`. */
 const listed = (ignored = '') =>
   [...'abcdef'].map((id) => ({
-    ...{ id, name: id, clientUrls: [] },
-    ...{ isLearner: id === 'a', hasOtherHistory: id === ignored },
+    id,
+    name: id,
+    clientUrls: [],
+    isLearner: id === 'a',
+    hasOtherHistory: id === ignored,
   }));
 
 function survivor(id: string, term = 2, index = 9, more: Partial<Position> = {}): EndpointReport {
   const logEnd = { term, index, occasion: `${id}@${term}.${index}` };
   return {
-    ...{
-      endpoint: id,
-      verdict: 'no quorum',
-      findings: listOf({ no_quorum: '' }),
-      restricted: true,
-    },
+    endpoint: id,
+    verdict: 'no quorum',
+    findings: listOf({ no_quorum: '' }),
+    restricted: true,
     position: {
       clusterId: '1',
       memberId: id,

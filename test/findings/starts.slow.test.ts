@@ -33,8 +33,13 @@ async function machines(t: TestContext, count: number, flags: string[], environm
   flags.push(`--initial-cluster=${initial}`);
   return ports.slice(0, count).map((clientPort, at) => {
     const member = new Member({
-      ...{ name: `m${at + 1}`, clientPort, peerPort: ports[count + at] ?? 0, flags, environment },
-      ...{ dataDirectory: join(temporaryDirectory(t), 'data'), readyTimeoutMs: 300_000 },
+      name: `m${at + 1}`,
+      clientPort,
+      peerPort: ports[count + at] ?? 0,
+      flags,
+      environment,
+      dataDirectory: join(temporaryDirectory(t), 'data'),
+      readyTimeoutMs: 300_000,
     });
     t.after(async () => void (await member.kill()));
     return member;
@@ -81,7 +86,9 @@ test('a member that waits for its backup says so', async (t) => {
   t.after(() => void silent.close());
   await once(silent, 'listening');
   const [member = assert.fail()] = await machines(t, 1, ['--initial-restore-url=s3://bucket/db'], {
-    ...{ AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret', AWS_REGION: 'here' },
+    AWS_ACCESS_KEY_ID: 'key',
+    AWS_SECRET_ACCESS_KEY: 'secret',
+    AWS_REGION: 'here',
     AWS_ENDPOINT_URL: `http://127.0.0.1:${(silent.address() as AddressInfo).port}`,
   });
   assert.match(

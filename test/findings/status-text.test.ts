@@ -33,13 +33,11 @@ const other = (id: string, name: string, on = RESTORED) => ({
 /** c was restored as a cluster of one, and a and b have gone on. */
 const MEETS_C = { ignored: 'c', others: [other('c', 'c')], found: { other_history: '' } };
 const restoredC = answer('c', {
-  ...{
-    clusterId: '8',
-    listed: 'c',
-    leaderId: 'c',
-    timeline: RESTORED,
-    found: { other_history: '' },
-  },
+  clusterId: '8',
+  listed: 'c',
+  leaderId: 'c',
+  timeline: RESTORED,
+  found: { other_history: '' },
   others: [other('a', '', timeline('old')), other('b', '', timeline('old'))],
 });
 

@@ -11,11 +11,14 @@ const MONITORS = '/apis/monitoring.coreos.com/v1/namespaces/default/servicemonit
 const MONITOR_DEFINITION = {
   metadata: { name: 'servicemonitors.monitoring.coreos.com' },
   spec: {
-    ...{ group: 'monitoring.coreos.com', scope: 'Namespaced' },
+    group: 'monitoring.coreos.com',
+    scope: 'Namespaced',
     names: { plural: 'servicemonitors', kind: 'ServiceMonitor' },
     versions: [
       {
-        ...{ name: 'v1', served: true, storage: true },
+        name: 'v1',
+        served: true,
+        storage: true,
         schema: {
           openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
         },

@@ -16,12 +16,17 @@ export const EVERYTHING = {
   storage: { className: 'fast' },
   tls: { secretName: 'tls', peerSecretName: 'peer-tls' },
   backup: {
-    ...{ url: 's3://backups/db', credentialsSecretName: 's3' },
-    ...{ claimName: 'old-backups', encryptionSecretName: 'key' },
+    url: 's3://backups/db',
+    credentialsSecretName: 's3',
+    claimName: 'old-backups',
+    encryptionSecretName: 'key',
   },
   restore: {
-    ...{ enabled: true, url: 'file:///backup/db', optional: true },
-    ...{ at: '2026-12-17T09:30:00Z', cluster: '536f0188ef2075ac' },
+    enabled: true,
+    url: 'file:///backup/db',
+    optional: true,
+    at: '2026-12-17T09:30:00Z',
+    cluster: '536f0188ef2075ac',
   },
   service: { annotations: { a: 'b' } },
   serviceMonitor: { enabled: true, labels: { release: 'prometheus' } },
@@ -99,8 +104,11 @@ export function helm(
   assert.ok(program, 'helm is not on PATH (package kubernetes-helm of conda-forge)');
   const home = temporaryDirectory(cleanup);
   const environment = {
-    ...{ HELM_CACHE_HOME: home, HELM_CONFIG_HOME: home, HELM_DATA_HOME: home },
-    ...{ HELM_NAMESPACE: 'default', KUBECONFIG: kubeconfigFile ?? join(home, 'none') },
+    HELM_CACHE_HOME: home,
+    HELM_CONFIG_HOME: home,
+    HELM_DATA_HOME: home,
+    HELM_NAMESPACE: 'default',
+    KUBECONFIG: kubeconfigFile ?? join(home, 'none'),
   };
   const all = values === undefined ? args : [...args, '--values', '-'];
   const stdin = JSON.stringify(values ?? {});

@@ -43,8 +43,10 @@ test('the server takes every flag that the chart can set', async (t) => {
   const request = await loadConfig(argv, {});
   assert.ok(request.action === 'start');
   assert.deepEqual(request.config.initialRestore, {
-    ...{ url: 'file:///backup/db', cluster: '536f0188ef2075ac' },
-    ...{ unixMs: Date.parse('2026-12-17T09:30:00Z'), isOptional: true },
+    url: 'file:///backup/db',
+    cluster: '536f0188ef2075ac',
+    unixMs: Date.parse('2026-12-17T09:30:00Z'),
+    isOptional: true,
   });
 });
 
@@ -234,9 +236,13 @@ test('values without an effect that chart 0.1 has accepted get a warning', async
     (await helm(t, ['install', 'db', CHART, '--dry-run=client'], { ...IMAGE, ...values })).stdout;
   assert.doesNotMatch(await notes({}), /WARNING/);
   const values = {
-    ...{ tls: { clientCertAuth: false }, backup: { retention: '1d' }, enabled: false },
-    ...{ serviceMonitor: { interval: '1m' }, global: { storageClass: 'fast' } },
-    ...{ antiAffinity: 'required', affinity: { nodeAffinity: {} } },
+    tls: { clientCertAuth: false },
+    backup: { retention: '1d' },
+    enabled: false,
+    serviceMonitor: { interval: '1m' },
+    global: { storageClass: 'fast' },
+    antiAffinity: 'required',
+    affinity: { nodeAffinity: {} },
   };
   assert.equal((await notes(values)).match(/WARNING: .* no effect/g)?.length, 6);
 });

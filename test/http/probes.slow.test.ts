@@ -69,8 +69,11 @@ async function serve(context: TestContext, condition: Condition): Promise<number
     store: { whenReadable: async () => {}, range: () => ({}) },
   });
   const options = {
-    ...{ measuresLatency: false, warningDurationMs: 300, features: [] },
-    ...{ corsOrigins: ['*'], hostWhitelist: ['*'] },
+    measuresLatency: false,
+    warningDurationMs: 300,
+    features: [],
+    corsOrigins: ['*'],
+    hostWhitelist: ['*'],
   };
   const dependencies = {
     server: server as KvorumServer,
@@ -159,7 +162,8 @@ test('metrics over https: with the clients’ certificate, and only with that', 
     /client TLS key\/cert \(--cert-file, --key-file\) must be provided for metrics secure url/,
   );
   const files = [
-    ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
     `--trusted-ca-file=${authority.caFile}`,
   ];
   const member = await startMember(context, { flags: [...flags, ...files] });

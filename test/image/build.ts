@@ -127,10 +127,22 @@ class StageBuild {
       exec chroot "$root" "$@"`;
     const all = { ...environment, ...(caBundleFile === undefined ? {} : trust) };
     run('unshare', [
-      ...['--mount', '--pid', '--fork', '--kill-child'],
-      ...['/bin/sh', '-c', setUp, 'sh', this.#root, caBundleFile ?? ''],
-      ...['/usr/bin/env', '-i', ...Object.entries(all).map(([name, value]) => `${name}=${value}`)],
-      ...['/bin/sh', '-c', `cd ${this.#workingDirectory} && ${script}`],
+      '--mount',
+      '--pid',
+      '--fork',
+      '--kill-child',
+      '/bin/sh',
+      '-c',
+      setUp,
+      'sh',
+      this.#root,
+      caBundleFile ?? '',
+      '/usr/bin/env',
+      '-i',
+      ...Object.entries(all).map(([name, value]) => `${name}=${value}`),
+      '/bin/sh',
+      '-c',
+      `cd ${this.#workingDirectory} && ${script}`,
     ]);
   }
 

@@ -63,12 +63,20 @@ export class Container {
     this.#options = options;
     const { image, address, mounts, command } = options;
     this.#process = new RunningCommand('unshare', [
-      ...[...NAMESPACES, '--fork', '--kill-child=KILL'],
-      ...['/bin/sh', '-c', SET_UP, 'sh', image.root, address],
+      ...NAMESPACES,
+      '--fork',
+      '--kill-child=KILL',
+      '/bin/sh',
+      '-c',
+      SET_UP,
+      'sh',
+      image.root,
+      address,
       ...mounts.map(
         ({ directory, path, isReadOnly }) => `${directory}:${path}:${isReadOnly ? 'ro' : 'rw'}`,
       ),
-      ...['--', ...this.#withoutPrivileges(command)],
+      '--',
+      ...this.#withoutPrivileges(command),
     ]);
     cleanup.after(() => this.kill());
   }
@@ -131,9 +139,17 @@ export class Container {
   #withoutPrivileges(command: readonly string[]): string[] {
     const { image, userId } = this.#options;
     return [
-      ...['/usr/bin/setpriv', `--reuid=${userId}`, `--regid=${userId}`, '--clear-groups'],
-      ...['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs'],
-      ...['/usr/bin/env', '-i', `--chdir=${image.workingDirectory}`],
+      '/usr/bin/setpriv',
+      `--reuid=${userId}`,
+      `--regid=${userId}`,
+      '--clear-groups',
+      '--inh-caps=-all',
+      '--ambient-caps=-all',
+      '--bounding-set=-all',
+      '--no-new-privs',
+      '/usr/bin/env',
+      '-i',
+      `--chdir=${image.workingDirectory}`,
       ...Object.entries(image.environment).map(([name, value]) => `${name}=${value}`),
       ...command,
     ];

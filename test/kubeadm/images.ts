@@ -135,9 +135,18 @@ export class Images {
   #buildah(...words: string[]): string {
     const storage = join(this.#directory, 'buildah');
     return run('unshare', [
-      ...['--mount', 'sh', '-c', 'mount -t tmpfs tmpfs /var/lib && exec "$@"', 'sh'],
-      ...['env', `TMPDIR=${this.#scratch}`, 'buildah', '--storage-driver=overlay'],
-      ...[`--root=${storage}`, `--runroot=${storage}-run`, ...words],
+      '--mount',
+      'sh',
+      '-c',
+      'mount -t tmpfs tmpfs /var/lib && exec "$@"',
+      'sh',
+      'env',
+      `TMPDIR=${this.#scratch}`,
+      'buildah',
+      '--storage-driver=overlay',
+      `--root=${storage}`,
+      `--runroot=${storage}-run`,
+      ...words,
     ]);
   }
 }

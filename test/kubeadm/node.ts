@@ -26,7 +26,8 @@ export interface NodeIdentity {
 
 const API_VERSION = 'kubeadm.k8s.io/v1beta4';
 const REGISTRATION = {
-  ...{ imagePullPolicy: 'Never', taints: [] },
+  imagePullPolicy: 'Never',
+  taints: [],
   ignorePreflightErrors: ['SystemVerification'],
 };
 const KUBERNETES_PROGRAMS = ['kubeadm', 'kubelet', 'kubectl'];
@@ -40,7 +41,11 @@ const PATIENCE_MS = 5 * 60_000;
 const POLL_MS = 1000;
 const SHOWN_LOG_CHARACTERS = 4000;
 const CLEAN_ENVIRONMENT = [
-  ...['env', '-i', `PATH=${IMAGE_PATH}`, 'HOME=/var/tmp', 'TMPDIR=/var/tmp'],
+  'env',
+  '-i',
+  `PATH=${IMAGE_PATH}`,
+  'HOME=/var/tmp',
+  'TMPDIR=/var/tmp',
   'KUBECONFIG=/etc/kubernetes/admin.conf',
 ];
 
@@ -84,10 +89,20 @@ export class KubernetesNode {
     this.#directory = directory;
     const enter = cgroups.map((cgroup) => `echo $$ > '${cgroup}/cgroup.procs' &&`).join(' ');
     this.#process = new RunningCommand('sh', [
-      ...['-c', `${enter} exec "$@"`, 'sh', ...CLEAN_ENVIRONMENT],
-      ...['unshare', ...NAMESPACES, '--mount-proc', '--fork', '--kill-child'],
+      '-c',
+      `${enter} exec "$@"`,
+      'sh',
+      ...CLEAN_ENVIRONMENT,
+      'unshare',
+      ...NAMESPACES,
+      '--mount-proc',
+      '--fork',
+      '--kill-child',
       join(repositoryRoot, 'test', 'kubeadm', 'node', 'init.sh'),
-      ...[directory, name, address, ...KUBERNETES_PROGRAMS.map(kubernetesProgram)],
+      directory,
+      name,
+      address,
+      ...KUBERNETES_PROGRAMS.map(kubernetesProgram),
     ]);
   }
 
@@ -119,20 +134,30 @@ export class KubernetesNode {
   async initCluster(fields: object): Promise<void> {
     const apiVersion = API_VERSION;
     const init = {
-      ...{ apiVersion, kind: 'InitConfiguration', skipPhases: ['addon'] },
+      apiVersion,
+      kind: 'InitConfiguration',
+      skipPhases: ['addon'],
       localAPIEndpoint: { advertiseAddress: this.address },
       nodeRegistration: REGISTRATION,
     };
     const cluster = {
-      ...{ apiVersion, kind: 'ClusterConfiguration', imageRepository: KUBERNETES_REPOSITORY },
-      ...{ kubernetesVersion: kubernetesVersion(), ...fields },
+      apiVersion,
+      kind: 'ClusterConfiguration',
+      imageRepository: KUBERNETES_REPOSITORY,
+      kubernetesVersion: kubernetesVersion(),
+      ...fields,
     };
     const kubelet = {
-      ...{ apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' },
+      apiVersion: 'kubelet.config.k8s.io/v1beta1',
+      kind: 'KubeletConfiguration',
       // It fails rather than change a setting of the kernel.
       protectKernelDefaults: true,
-      ...{ cgroupDriver: 'cgroupfs', failCgroupV1: false, failSwapOn: false },
-      ...{ oomScoreAdj: 0, maxOpenFiles: 20_000, imageGCHighThresholdPercent: 100 },
+      cgroupDriver: 'cgroupfs',
+      failCgroupV1: false,
+      failSwapOn: false,
+      oomScoreAdj: 0,
+      maxOpenFiles: 20_000,
+      imageGCHighThresholdPercent: 100,
       evictionHard: { 'memory.available': '50Mi', 'nodefs.available': '100Mi' },
     };
     const documents = [init, cluster, kubelet].map((each) => stringify(each)).join('---\n');
@@ -161,7 +186,9 @@ export class KubernetesNode {
     const files = await first.run(`tar -C /etc/kubernetes -c ${shared} | base64`);
     await this.run('mkdir -p /etc/kubernetes; base64 -d | tar -C /etc/kubernetes -x', files);
     const configuration = {
-      ...{ apiVersion: API_VERSION, kind: 'JoinConfiguration', nodeRegistration: REGISTRATION },
+      apiVersion: API_VERSION,
+      kind: 'JoinConfiguration',
+      nodeRegistration: REGISTRATION,
       discovery: { file: { kubeConfigPath: '/etc/kubernetes/admin.conf' } },
       controlPlane: { localAPIEndpoint: { advertiseAddress: this.address } },
     };

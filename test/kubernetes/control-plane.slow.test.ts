@@ -50,7 +50,8 @@ async function startControlPlane(): Promise<void> {
       '--etcd-prefix=/kubernetes.io',
       `--encryption-provider-config=${encryptionFile}`,
       `--etcd-cafile=${authority.caFile}`,
-      ...[`--etcd-certfile=${certFile}`, `--etcd-keyfile=${keyFile}`],
+      `--etcd-certfile=${certFile}`,
+      `--etcd-keyfile=${keyFile}`,
       `--etcd-servers-overrides=/events#${eventStore.clientUrls.join(';')}`,
       // So every list and watch of secrets reaches the store. Config maps come from the cache.
       '--watch-cache-sizes=secrets#0',
@@ -123,7 +124,9 @@ async function defineResource(kind: string, scope: 'Cluster' | 'Namespaced'): Pr
   await client.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
     metadata: { name: `${plural}.example.com` },
     spec: {
-      ...{ group: 'example.com', scope, names: { plural, kind } },
+      group: 'example.com',
+      scope,
+      names: { plural, kind },
       versions: [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: schema } }],
     },
   });
@@ -279,7 +282,9 @@ describe('a control plane', () => {
     });
     await eventually('two pods', async () => (await namesAt(`${shop}/pods`)).length === 2);
     const kinds = [
-      ...[services, carts, `${shop}/services`],
+      services,
+      carts,
+      `${shop}/services`,
       `${apps}/deployments`,
       `${apps}/replicasets`,
       `${shop}/pods`,

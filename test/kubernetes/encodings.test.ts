@@ -40,7 +40,9 @@ function stateOf(values: Values, onRead = (_range: KeyRange): unknown => undefin
   const all = Object.entries({ [NAMESPACE]: recorded('Namespace'), ...values }).map(
     ([key, value]) => ({
       ...KeyValue.decode(Buffer.alloc(0)),
-      ...{ key: bytes(key), value: bytes(value), modRevision: 10 },
+      key: bytes(key),
+      value: bytes(value),
+      modRevision: 10,
     }),
   );
   const within = (range: KeyRange) => {

@@ -45,7 +45,8 @@ test('every owner comes before what it owns, whatever their kinds and keys', asy
   await fc.assert(
     fc.asyncProperty(fc.array(node, { maxLength: 30 }), async (nodes) => {
       const objects = nodes.map((one, at) => ({
-        ...{ ...one, uid: `${at}` },
+        ...one,
+        uid: `${at}`,
         owners: at === 0 ? [] : one.owners.map((owner) => `${owner % at}`),
       }));
       const entries = objects

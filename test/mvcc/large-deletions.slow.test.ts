@@ -71,15 +71,22 @@ for (const cacheSizeBytes of [1, 1 << 20]) {
         seen[Number(id)]?.push(...events.map(describeEvent));
         return true;
       },
-      ...{ progress() {}, compacted() {}, failed() {} },
+      progress() {},
+      compacted() {},
+      failed() {},
     });
     stream.create(watchRequest('\0', { end: '\0', prevKv: true }));
     write(MIXED);
     stream.create(watchRequest('\0', { end: '\0', prevKv: true, startRevision: 5 }));
     const deleted = (key: string): string => `DELETE ${Buffer.from(key, 'latin1')}@5 (was v)`;
     const expected = [
-      ...['PUT 0=v@5', ...keysFrom('c').map(deleted), 'PUT a5=v@5', deleted('b1001')],
-      ...[...keysFrom('a').map(deleted), 'DELETE a5@5', 'PUT 1=v@5'],
+      'PUT 0=v@5',
+      ...keysFrom('c').map(deleted),
+      'PUT a5=v@5',
+      deleted('b1001'),
+      ...keysFrom('a').map(deleted),
+      'DELETE a5@5',
+      'PUT 1=v@5',
     ];
     await until(() => seen.every(({ length }) => length >= expected.length));
     assert.deepEqual(seen, [expected, expected]);
@@ -104,7 +111,9 @@ for (const [name, operations] of Object.entries({
         seen[Number(id)]?.push(...events.map(describeEvent));
         return true;
       },
-      ...{ progress() {}, compacted() {}, failed() {} },
+      progress() {},
+      compacted() {},
+      failed() {},
     });
     stream.create(watchRequest('\0', { end: '\0', prevKv: true }));
     const keptBefore = model.kept.length;

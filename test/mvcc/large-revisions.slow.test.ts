@@ -116,8 +116,10 @@ test('a watcher ends if it needs more events of a revision than fit into memory'
   const store = await MvccStore.open(
     { watchRevisionBytes: 100_000 },
     {
-      ...{ records: new MemoryStore(), leases: new LeaseTable() },
-      ...{ clock: systemClock, logger: silentLogger },
+      records: new MemoryStore(),
+      leases: new LeaseTable(),
+      clock: systemClock,
+      logger: silentLogger,
     },
   );
   const startRevision = putAll(store, [...keysFrom('a', 80), ...keysFrom('b', 80)], 1000);

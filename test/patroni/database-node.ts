@@ -71,8 +71,11 @@ export class DatabaseNode {
     };
     const { hosts, caFile, client } = options.store;
     const etcd3 = {
-      ...{ hosts, protocol: 'https', cacert: copy(caFile, 'ca.crt') },
-      ...{ cert: copy(client.certFile, 'client.crt'), key: copy(client.keyFile, 'client.key') },
+      hosts,
+      protocol: 'https',
+      cacert: copy(caFile, 'ca.crt'),
+      cert: copy(client.certFile, 'client.crt'),
+      key: copy(client.keyFile, 'client.key'),
     };
     writeFileSync(this.#configFile, stringify({ ...configuration(options), etcd3 }));
     this.#handOver(

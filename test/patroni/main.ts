@@ -53,9 +53,13 @@ class StateCluster {
     const members = places.map((place) => {
       const url = `https://127.0.0.1:${place.clientPort}`;
       const flags = [
-        ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-        ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`, '--client-cert-auth'],
-        ...[`--trusted-ca-file=${authority.caFile}`, `--initial-cluster=${initialCluster}`],
+        `--listen-client-urls=${url}`,
+        `--advertise-client-urls=${url}`,
+        `--cert-file=${certFile}`,
+        `--key-file=${keyFile}`,
+        '--client-cert-auth',
+        `--trusted-ca-file=${authority.caFile}`,
+        `--initial-cluster=${initialCluster}`,
       ];
       return new Member({ ...place, dataDirectory: join(directory, place.name), flags });
     });

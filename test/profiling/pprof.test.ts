@@ -5,8 +5,11 @@ import { Profile } from 'pprof-format';
 import { cpuToPprof, heapToPprof } from '../../src/profiling/pprof.js';
 
 const frame = (functionName: string, url = '', lineNumber = 0) => ({
-  ...{ functionName, url, lineNumber },
-  ...{ scriptId: '1', columnNumber: 0 },
+  functionName,
+  url,
+  lineNumber,
+  scriptId: '1',
+  columnNumber: 0,
 });
 const OWN_FILE = pathToFileURL('/opt/kvorum/dist/src/mvcc/store.js').href;
 
@@ -44,11 +47,13 @@ test('a profile of the processor says what was on the stack for how long, idle t
 
 test('a profile of the heap says who made how many bytes', () => {
   const leaf = {
-    ...{ id: 3, selfSize: 4096, children: [] },
+    id: 3,
+    selfSize: 4096,
+    children: [],
     callFrame: frame('slice', 'node:buffer'),
   };
-  const caller = { ...{ id: 2, selfSize: 0 }, callFrame: frame('put', OWN_FILE), children: [leaf] };
-  const head = { ...{ id: 1, selfSize: 0 }, callFrame: frame('(root)'), children: [caller] };
+  const caller = { id: 2, selfSize: 0, callFrame: frame('put', OWN_FILE), children: [leaf] };
+  const head = { id: 1, selfSize: 0, callFrame: frame('(root)'), children: [caller] };
   assert.deepEqual(linesOf(heapToPprof({ head }, 'inuse_space', 1.7e12)), [
     'inuse_space/bytes',
     'node:buffer.slice mvcc/store.put 4096',

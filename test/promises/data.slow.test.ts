@@ -222,8 +222,12 @@ for (const commit of COMMITS) {
     if (commit === COMMITS[0]) return;
     await t.test('the encrypted backup', async (t) => {
       await etcdutl(
-        ...['backup', 'restore', pathToFileURL(at('backup')).href, '--bump-revision=0'],
-        ...[`--backup-encryption-key-file=${at('backup.key')}`, `--data-dir=${at('of-backup')}`],
+        'backup',
+        'restore',
+        pathToFileURL(at('backup')).href,
+        '--bump-revision=0',
+        `--backup-encryption-key-file=${at('backup.key')}`,
+        `--data-dir=${at('of-backup')}`,
       );
       await assertWhole(t, at('of-backup'), recorded);
     });
@@ -231,8 +235,12 @@ for (const commit of COMMITS) {
     if (commit === COMMITS[1]) return;
     await t.test('the directory of a standby, which catches up and is promoted', async (t) => {
       await etcdutl(
-        ...['backup', 'promote', pathToFileURL(at('backup')).href, '--bump-revision=0'],
-        ...[`--backup-encryption-key-file=${at('backup.key')}`, `--data-dir=${at('standby')}`],
+        'backup',
+        'promote',
+        pathToFileURL(at('backup')).href,
+        '--bump-revision=0',
+        `--backup-encryption-key-file=${at('backup.key')}`,
+        `--data-dir=${at('standby')}`,
       );
       await assertWhole(t, at('standby'), recorded);
     });

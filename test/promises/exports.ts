@@ -17,8 +17,13 @@ import { COMPILER_OPTIONS, projectWithPackage } from './project.js';
 const ENTRIES = ['kvorum', 'kvorum/embed'];
 /** Of these only the names are listed; test/data/promises has a program that uses their types. */
 const PATHS = [
-  ...['embed/index', 'embed/start-server', 'embed/discovery/index', 'config/index'],
-  ...['base/clock', 'base/logger', 'base/random'],
+  'embed/index',
+  'embed/start-server',
+  'embed/discovery/index',
+  'config/index',
+  'base/clock',
+  'base/logger',
+  'base/random',
 ].map((path) => `kvorum/dist/src/${path}.js`);
 
 /** Deeper than any configuration; it ends a type that contains itself. */

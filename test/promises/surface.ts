@@ -166,7 +166,9 @@ async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Pro
   const pageUrl = `http://127.0.0.1:${pagePort}`;
   const backupUrl = pathToFileURL(temporaryDirectory(cleanup)).href;
   const flags = [
-    ...['--metrics=extensive', '--enable-pprof', `--listen-ui-urls=${pageUrl}`],
+    '--metrics=extensive',
+    '--enable-pprof',
+    `--listen-ui-urls=${pageUrl}`,
     `--backup-url=${backupUrl}`,
     `--witness-url=${pathToFileURL(temporaryDirectory(cleanup))}`,
   ].filter((flag) => serverFlags.includes(`flag etcd ${flag.split('=')[0]}`));

@@ -19,7 +19,15 @@ const FIRST_SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 
 /** Themes to run, separated by commas. */
 const THEMES = (process.env.KVORUM_DIFFERENTIAL_THEMES?.split(',') ?? [
-  ...['kv', 'txn', 'lease', 'watch', 'stream', 'maintenance', 'cluster', 'auth', 'users'],
+  'kv',
+  'txn',
+  'lease',
+  'watch',
+  'stream',
+  'maintenance',
+  'cluster',
+  'auth',
+  'users',
 ]) as Theme[];
 
 for (const [round, namespace] of ['', 'tenant/'].entries()) {

@@ -17,7 +17,9 @@ async function metrics(cleanup: Cleanup): Promise<string> {
   const member = await startMember(cleanup, { flags });
   const [port] = await freePorts(1);
   const proxy = new RunningCommand(join(repositoryRoot, 'bin', 'etcd'), [
-    ...['grpc-proxy', 'start', `--endpoints=${member.clientAddress}`],
+    'grpc-proxy',
+    'start',
+    `--endpoints=${member.clientAddress}`,
     `--listen-addr=127.0.0.1:${port}`,
   ]);
   cleanup.after(() => proxy.signal('SIGKILL'));

@@ -68,8 +68,11 @@ function createChecker(setup: {
             clusterId: 1n,
             membersExcept: () =>
               setup.peers.map((_, index) => ({
-                ...{ id: BigInt(index + 2), peerUrls: [`http://${index}`, `http://${index}-too`] },
-                ...{ name: setup.isUnstarted ? '' : `m${index}`, clientUrls: [], isLearner: false },
+                id: BigInt(index + 2),
+                peerUrls: [`http://${index}`, `http://${index}-too`],
+                name: setup.isUnstarted ? '' : `m${index}`,
+                clientUrls: [],
+                isLearner: false,
               })),
           },
           queries: {

@@ -46,8 +46,16 @@ async function startCluster(server: Partial<ServerOptions> = {}) {
   const ttlEverywhere = (id: bigint, keys = false) =>
     cluster.machines.map((each) => at(each).call(leaseTimeToLive, { id, keys }));
   return {
-    ...{ cluster, leader, follower, third, at, loseAcknowledgements, ahead, answersTo },
-    ...{ renewEverywhere, ttlEverywhere },
+    cluster,
+    leader,
+    follower,
+    third,
+    at,
+    loseAcknowledgements,
+    ahead,
+    answersTo,
+    renewEverywhere,
+    ttlEverywhere,
   };
 }
 

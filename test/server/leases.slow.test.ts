@@ -104,7 +104,10 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
       cluster: {
         member: (id) =>
           state.leaderUrls && {
-            ...{ id, name: 'leader', isLearner: false, clientUrls: [] },
+            id,
+            name: 'leader',
+            isLearner: false,
+            clientUrls: [],
             peerUrls: state.leaderUrls,
           },
       },

@@ -52,7 +52,12 @@ async function start(server: Partial<ServerOptions> = {}, seed = 1) {
     return tookMs;
   };
   return {
-    ...{ cluster, leader, follower, third, at, write },
+    cluster,
+    leader,
+    follower,
+    third,
+    at,
+    write,
     async writeFor(durationMs: number, ...targets: SimMachine[]): Promise<void> {
       for (let passedMs = 0; passedMs < durationMs; passedMs += 20) {
         for (const machine of targets) void write(machine);

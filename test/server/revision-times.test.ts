@@ -15,7 +15,11 @@ function createMember() {
   const startMs = clock.unixMs();
   const secondsOf = (unixMs: number): number => (unixMs === 0 ? 0 : (unixMs - startMs) / 1000);
   return {
-    ...{ clock, store, driver, reads, times },
+    clock,
+    store,
+    driver,
+    reads,
+    times,
     /** Writes so many times a second. */
     write(seconds: number, perSecond = 1): void {
       for (let second = 0; second < seconds; second++) {

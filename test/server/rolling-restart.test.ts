@@ -6,8 +6,12 @@ import { RESTART_CASES } from './restart-cases.js';
 
 function problemOf(states: string, size = states.length): Promise<string | undefined> {
   const members = [...states].map((state, number) => ({
-    ...{ id: BigInt(number + 1), name: `m${number}`, isLearner: state === 'L' },
-    ...{ peerUrls: [`http://m${number}`], clientUrls: [], state },
+    id: BigInt(number + 1),
+    name: `m${number}`,
+    isLearner: state === 'L',
+    peerUrls: [`http://m${number}`],
+    clientUrls: [],
+    state,
   }));
   const stateAt = (url = '') => members.find(({ peerUrls }) => peerUrls.includes(url))?.state;
   const fact = async ([url]: readonly string[]) => (stateAt(url) === '?' ? 0n : 1n);

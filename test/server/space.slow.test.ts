@@ -38,7 +38,13 @@ async function start(options: SimClusterOptions = {}) {
     );
   const hasAlarm = () => machines.some((machine) => machine.server?.alarms.areRaised);
   return {
-    ...{ cluster, leader, first, second, clientOf, compact, hasAlarm },
+    cluster,
+    leader,
+    first,
+    second,
+    clientOf,
+    compact,
+    hasAlarm,
     async shrink(...small: SimMachine[]): Promise<void> {
       for (const { disk } of small) disk.sizeBytes = SMALL_BYTES;
       // Until all have measured their disks, and heard of the others'.

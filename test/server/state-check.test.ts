@@ -30,13 +30,11 @@ async function outcomeOf(changes: readonly Partial<State>[]): Promise<string> {
   const clock = new ManualClock();
   const events: string[] = [];
   const members = changes.map((change, at) => ({
-    ...{
-      id: BigInt(at + 1),
-      name: `m${at}`,
-      isLearner: false,
-      peerUrls: [`${at}`],
-      clientUrls: [],
-    },
+    id: BigInt(at + 1),
+    name: `m${at}`,
+    isLearner: false,
+    peerUrls: [`${at}`],
+    clientUrls: [],
     state: { ...USUAL, ...change },
   }));
   const reach = (url: string): State =>

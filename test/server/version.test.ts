@@ -42,8 +42,11 @@ function createMonitor(versions: readonly (string | undefined)[], clusterVersion
         },
         membersExcept: () =>
           state.versions.map((_, index) => ({
-            ...{ id: BigInt(index + 2), peerUrls: ['down', `${index}`] },
-            ...{ name: '', clientUrls: [], isLearner: false },
+            id: BigInt(index + 2),
+            peerUrls: ['down', `${index}`],
+            name: '',
+            clientUrls: [],
+            isLearner: false,
           })),
       },
       downgrade,
@@ -272,7 +275,8 @@ describe('Maintenance.Downgrade', () => {
     const { downgrades: fromFive } = createDowngrades({ clusterVersion: '3.5.0' });
     assert.equal(await outcome(fromFive.enable('3.4')), refused);
     const asked = {
-      ...{ clusterVersion: '3.5.0', serverVersions: ['3.5.9', '3.5.9'] },
+      clusterVersion: '3.5.0',
+      serverVersions: ['3.5.9', '3.5.9'],
       downgrade: { enabled: true, targetVersion: '3.4.0' },
     };
     assert.deepEqual(decideClusterVersion(asked), { kind: 'invalid downgrade target' });

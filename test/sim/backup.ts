@@ -99,7 +99,10 @@ function fileOf(bytes: Buffer): DiskFile {
     throw new Error('a backup is read only');
   };
   return {
-    ...{ write: refuse, sync: refuse, writeThrough: refuse, truncate: refuse },
+    write: refuse,
+    sync: refuse,
+    writeThrough: refuse,
+    truncate: refuse,
     read: async (target, offset, sizeBytes, position) =>
       bytes.copy(target, offset, position, position + sizeBytes),
     sizeBytes: async () => bytes.length,

@@ -150,7 +150,9 @@ export class SimMachine {
   /** The flags of its next process. */
   get options(): ServerOptions {
     const given = {
-      ...{ ...this.#options.server, name: this.name, dataDir: DATA_DIR },
+      ...this.#options.server,
+      name: this.name,
+      dataDir: DATA_DIR,
       ...(this.#world.bucket && { backupUrl: BUCKET_URL }),
       ...(this.isShortOfMemory && { quotaMemoryBytes: 1 }),
       ...this.#changes,
@@ -283,7 +285,9 @@ export class SimMachine {
       options.initialMembers.length === 1;
     const records = this.hasWitness ? witness?.recordsFor(this.name, life, isSpared) : undefined;
     return {
-      ...{ ...tools, network, ...(restorer && { restorer }) },
+      ...tools,
+      network,
+      ...(restorer && { restorer }),
       ...(bucket && { backup: bucket.storageFor(life, isSpared) }),
       witness: records && { url: 's3://bucket/witness', records },
       random: seededRandom(dice.below(2 ** 32)),

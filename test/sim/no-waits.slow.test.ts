@@ -38,8 +38,12 @@ for (const [kind, options] of [
   test(`among ${kind}, no write or read waits for a timer`, async () => {
     for (let seed = 1; seed <= RUNS; seed++) {
       const server = {
-        ...{ fewerMessages: true, tickMs: TICK_MS, electionTicks: 10 },
-        ...{ snapshotCount: 100_000, checkpointDueBytes: 2 ** 26, logMemoryBytes: 2 ** 22 },
+        fewerMessages: true,
+        tickMs: TICK_MS,
+        electionTicks: 10,
+        snapshotCount: 100_000,
+        checkpointDueBytes: 2 ** 26,
+        logMemoryBytes: 2 ** 22,
       };
       const cluster = await SimCluster.serving({ ...options, seed, server });
       for (const longestPauseMs of [5, 300]) {

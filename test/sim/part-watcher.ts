@@ -142,8 +142,12 @@ export class PartWatcher {
   #open(first: number): Watched {
     const range = this.#dice.pick(RANGES) ?? RANGES[0];
     const watched: Watched = {
-      ...{ range, first, last: first - 1 },
-      ...{ events: [], isOver: false, stream: undefined },
+      range,
+      first,
+      last: first - 1,
+      events: [],
+      isOver: false,
+      stream: undefined,
     };
     this.#watched.push(watched);
     const client = this.#dice.pick(this.#clients());

@@ -9,7 +9,10 @@ export function printer(name: string, time: { readonly nowMs: number }): Logger 
         `    ${time.nowMs.toFixed(0)} ${name} ${level}: ${message} ${JSON.stringify(fields)}`,
       );
   const logger: Logger = {
-    ...{ debug() {}, info: print('info'), warn: print('warn'), error: print('error') },
+    debug() {},
+    info: print('info'),
+    warn: print('warn'),
+    error: print('error'),
     child: () => logger,
   };
   return logger;

@@ -34,7 +34,10 @@ export async function restoreBackup(
     {
       snapshotPath: `/${BACKUP}`,
       dataDir: '/data',
-      ...{ name, walDir: '', skipHashCheck: false, revisionBump: 0 },
+      name,
+      walDir: '',
+      skipHashCheck: false,
+      revisionBump: 0,
       initialMembers: [{ name, peerUrls: [peerUrl] }],
       initialClusterToken: 'restored',
     },

@@ -13,9 +13,15 @@ const read = (client: SimClient) => client.call(KV.methods.range, request);
 
 async function distantCluster(options: SimClusterOptions = {}) {
   const server = {
-    ...{ tickMs: 1000, electionTicks: 10, batchesInFlight: 8, snapshotCount: 100_000 },
-    ...{ checkpointDueBytes: 2 ** 26, logMemoryBytes: 2 ** 22, maxUnappliedBytes: 2 ** 30 },
-    ...{ walSegmentBytes: 2 ** 26, backendBatchLimit: 10_000 },
+    tickMs: 1000,
+    electionTicks: 10,
+    batchesInFlight: 8,
+    snapshotCount: 100_000,
+    checkpointDueBytes: 2 ** 26,
+    logMemoryBytes: 2 ** 22,
+    maxUnappliedBytes: 2 ** 30,
+    walSegmentBytes: 2 ** 26,
+    backendBatchLimit: 10_000,
   };
   const cluster = await SimCluster.serving({ ...options, server });
   await cluster.run(5000);

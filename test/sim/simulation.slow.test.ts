@@ -20,7 +20,9 @@ test('a seed gives the same runs again', async () => {
 
 test('clusters that restore themselves live through lost disks, the same way each time', async () => {
   const bias: Bias = {
-    ...{ hasDisasters: true, features: ['initial restore', 'standby'], steps: 3 },
+    hasDisasters: true,
+    features: ['initial restore', 'standby'],
+    steps: 3,
     faults: { 'all disks are lost': 2, 'a recovery loses power': 1 },
   };
   for (let seed = 1; seed <= sized({ quick: 2, full: 5, long: 500 }); seed++) {

@@ -107,7 +107,10 @@ export class Simulation {
         this.machines.some((each) => each.name === name && (each.isInCare || each.isDamaged)),
     );
     const world: World = {
-      ...{ dice, scheduler, network: this.network, loadMs: scenario.loadMs },
+      dice,
+      scheduler,
+      network: this.network,
+      loadMs: scenario.loadMs,
       loggerOf: (machine) =>
         this.situations.listen(machine, () => this.machines, loggerOf(machine.life, scheduler)),
     };

@@ -81,7 +81,10 @@ export class Situations {
         logger[level](message, fields);
       };
     const heard: Logger = {
-      ...{ debug: hear('debug'), info: hear('info'), warn: hear('warn'), error: hear('error') },
+      debug: hear('debug'),
+      info: hear('info'),
+      warn: hear('warn'),
+      error: hear('error'),
       child: () => heard,
     };
     return heard;

@@ -156,8 +156,11 @@ export const DAMAGE: Bias = {
   longestPauseMs: 20,
   readers: ['second watcher', 'watches of parts', 'lists'],
   server: {
-    ...{ snapshotCount: 10, electionTicks: 3, backendCacheBytes: 0 },
-    ...{ scrubIntervalMs: 10_000, stateCheckIntervalMs: 3000 },
+    snapshotCount: 10,
+    electionTicks: 3,
+    backendCacheBytes: 0,
+    scrubIntervalMs: 10_000,
+    stateCheckIntervalMs: 3000,
   },
 };
 

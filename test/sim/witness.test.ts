@@ -9,7 +9,12 @@ import { type Bias, scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
 
 const CALM: Bias = {
-  ...{ members: 2, witness: 'kept', writers: 2, longestPauseMs: 400, readers: [], loadMs: 0 },
+  members: 2,
+  witness: 'kept',
+  writers: 2,
+  longestPauseMs: 400,
+  readers: [],
+  loadMs: 0,
   server: { electionTicks: 10, preVote: true, scrubIntervalMs: 0, stateCheckIntervalMs: 0 },
 };
 /** In virtual time, with the default election timeout. */

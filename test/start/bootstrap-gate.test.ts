@@ -63,7 +63,9 @@ function answerOf(
 ): Answer {
   const members = INITIAL_CLUSTER.members.map(({ id, name, peerUrls }) => ({
     id: `${id}`,
-    ...{ name, peerURLs: peerUrls, clientURLs: knows ? [`http://${name}:2379`] : [] },
+    name,
+    peerURLs: peerUrls,
+    clientURLs: knows ? [`http://${name}:2379`] : [],
   }));
   const stage = hasHadLeader
     ? { stage: 'running', origin: '', landmarks: [{ index: 9, term: 2 }] }

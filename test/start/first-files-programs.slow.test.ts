@@ -119,7 +119,8 @@ test('a file that is not a whole snapshot is refused, even if it is optional', a
 test('settings that are left over from a backup do not block the restore of a snapshot', async (t) => {
   const flags = [
     `--initial-restore-url=file://${fileWith(t, saved('3.7.1/snapshot.db'))}`,
-    ...['--initial-restore-cluster=5a', '--initial-restore-at=2026-12-17T09:30:00Z'],
+    '--initial-restore-cluster=5a',
+    '--initial-restore-at=2026-12-17T09:30:00Z',
     '--backup-encryption-key-file=/no/such/key',
   ];
   const member = await startMember(t, { flags });

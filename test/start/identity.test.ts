@@ -22,7 +22,9 @@ import { compare, type Position } from '../../src/start/identity.js';
 
 const JUMPED = 5_000_000;
 const withId = (fork: Timeline, digit: string, index: number, term: number): Timeline => ({
-  ...{ ...fork, index, term },
+  ...fork,
+  index,
+  term,
   id: digit.repeat(32),
 });
 const FIRST = withId(forkOf(undefined, 'bootstrap', 0), '1', 4, 2);
@@ -40,17 +42,35 @@ const at = (index: number, term = 2, checksum?: number) => [
 
 /** Its WAL is truncated, so its last entry is its only landmark. */
 const OWN: Position = {
-  ...{ timeline: FIRST, loggedTimelines: [], restoredRevision: 0, hasHadLeader: true },
-  ...{ landmarks: at(500), term: 2, commit: 500, lastIndex: 500, committedIndex: 500 },
-  ...{ servedIndex: 500, hasOtherServed: true },
+  timeline: FIRST,
+  loggedTimelines: [],
+  restoredRevision: 0,
+  hasHadLeader: true,
+  landmarks: at(500),
+  term: 2,
+  commit: 500,
+  lastIndex: 500,
+  committedIndex: 500,
+  servedIndex: 500,
+  hasOtherServed: true,
 };
 const JUST_RESTORED: Partial<Position> = {
-  ...{ timeline: RESTORING, restoredRevision: 77, hasHadLeader: false, landmarks: at(4, 1) },
-  ...{ commit: 4, lastIndex: 4, committedIndex: 4, servedIndex: Number.POSITIVE_INFINITY },
+  timeline: RESTORING,
+  restoredRevision: 77,
+  hasHadLeader: false,
+  landmarks: at(4, 1),
+  commit: 4,
+  lastIndex: 4,
+  committedIndex: 4,
+  servedIndex: Number.POSITIVE_INFINITY,
 };
 const HISTORY: RunningReport = {
-  ...{ restoredRevision: 0, peerUrls: [], leader: 'now', hasRemovedAsker: false },
-  ...{ askerUnusedIndex: 0, isHeldBack: false },
+  restoredRevision: 0,
+  peerUrls: [],
+  leader: 'now',
+  hasRemovedAsker: false,
+  askerUnusedIndex: 0,
+  isHeldBack: false,
 };
 const EARLIER_VERSION: Standing = {
   clusterId: 1n,

@@ -414,7 +414,10 @@ test('a member at another address', () => {
       const requiredBackupConfirmation = backup === 'confirmed' ? '' : 'keep-1';
       const address = { flag, requiredBackupConfirmation, known: [], advertised: [], members: [] };
       const answerOf = (word: string | undefined, index: number): MoveAnswer => ({
-        ...{ name: '', peerUrls: [], isOwn: index === 0, isOld: word === 'old' },
+        name: '',
+        peerUrls: [],
+        isOwn: index === 0,
+        isOld: word === 'old',
         reply:
           word === 'same-list' || word === 'expects-us' || word === 'other-list' ? word : 'silent',
         problem: '',

@@ -44,8 +44,13 @@ export class Tab {
     const browser = spawn(
       chromium,
       [
-        ...['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage'],
-        ...['--no-first-run', '--disable-background-networking', '--remote-debugging-port=0'],
+        '--headless=new',
+        '--no-sandbox',
+        '--disable-gpu',
+        '--disable-dev-shm-usage',
+        '--no-first-run',
+        '--disable-background-networking',
+        '--remote-debugging-port=0',
         `--user-data-dir=${directory}`,
         'about:blank',
       ],

@@ -113,8 +113,10 @@ export class TestCa {
     writeFileSync(file('ext'), extensions.join('\n'));
     openssl('req', '-new', ...newKey(keyFile), '-subj', subject, '-out', file('csr'));
     const dates = [
-      ...['-startdate', opensslTime(Math.min(0, endsInHours) - 1)],
-      ...['-enddate', opensslTime(endsInHours)],
+      '-startdate',
+      opensslTime(Math.min(0, endsInHours) - 1),
+      '-enddate',
+      opensslTime(endsInHours),
     ];
     const files = ['-in', file('csr'), '-out', certFile, '-extfile', file('ext')];
     this.#ca('-batch', '-notext', ...dates, ...files);
@@ -126,8 +128,10 @@ export class TestCa {
     const keyFile = join(this.directory, 'ca.key');
     this.#setUpFiles();
     const extensions = [
-      ...['-addext', 'basicConstraints=critical,CA:TRUE'],
-      ...['-addext', 'keyUsage=critical,keyCertSign,cRLSign,digitalSignature'],
+      '-addext',
+      'basicConstraints=critical,CA:TRUE',
+      '-addext',
+      'keyUsage=critical,keyCertSign,cRLSign,digitalSignature',
     ];
     const subject = ['-subj', `/CN=${commonName}`, '-days', '2', '-out', this.caFile];
     openssl('req', '-x509', ...newKey(keyFile), ...subject, ...extensions);
@@ -150,7 +154,13 @@ export function requireOpenssl(context: TestContext): boolean {
 }
 
 const newKey = (keyFile: string): string[] => [
-  ...['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', keyFile],
+  '-newkey',
+  'ec',
+  '-pkeyopt',
+  'ec_paramgen_curve:P-256',
+  '-nodes',
+  '-keyout',
+  keyFile,
 ];
 
 function openssl(...args: readonly string[]): void {

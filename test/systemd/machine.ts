@@ -41,9 +41,16 @@ export class Machine {
   async boot(): Promise<void> {
     mkdirSync(this.#cgroup);
     this.#process = new RunningCommand('sh', [
-      ...['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', this.#cgroup, ...CLEAN_ENVIRONMENT],
-      ...['unshare', ...NAMESPACES, '--fork', '--kill-child'],
-      ...[join(repositoryRoot, 'test', 'systemd', 'init.sh'), ...this.#initArguments],
+      '-c',
+      'echo $$ > "$0/cgroup.procs" && exec "$@"',
+      this.#cgroup,
+      ...CLEAN_ENVIRONMENT,
+      'unshare',
+      ...NAMESPACES,
+      '--fork',
+      '--kill-child',
+      join(repositoryRoot, 'test', 'systemd', 'init.sh'),
+      ...this.#initArguments,
     ]);
     await this.#process.waitForOutput('the machine is up');
     await this.until('systemctl is-active basic.target');

@@ -50,7 +50,8 @@ async function startCollector(exports: Export[]): Promise<{ server: Server; port
   const server = new Server();
   const method = {
     path: '/opentelemetry.proto.collector.trace.v1.TraceService/Export',
-    ...{ requestStream: false, responseStream: false },
+    requestStream: false,
+    responseStream: false,
     requestSerialize: (bytes: Buffer) => bytes,
     requestDeserialize: (bytes: Buffer) => bytes,
     responseSerialize: (bytes: Buffer) => bytes,

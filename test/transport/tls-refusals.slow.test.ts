@@ -92,7 +92,8 @@ test('both ports of a member and etcdctl refuse unsound chains, also after a sou
   const ports = await freePorts(2);
   const [client, peer] = ports.map((port) => `https://127.0.0.1:${port}`);
   const files = ['', 'peer-'].flatMap((side) => [
-    ...[`--${side}cert-file=${tls.certFile}`, `--${side}key-file=${tls.keyFile}`],
+    `--${side}cert-file=${tls.certFile}`,
+    `--${side}key-file=${tls.keyFile}`,
     `--${side}trusted-ca-file=${tls.trustedCaFile}`,
   ]);
   const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`];

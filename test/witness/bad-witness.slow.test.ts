@@ -66,7 +66,9 @@ test('a service that ignores conditions is refused at the start', async (t) => {
     response.end(request.method === 'PUT' ? '' : object);
   });
   const environment = {
-    ...{ ...NO_CREDENTIALS, AWS_ACCESS_KEY_ID: 'somebody', AWS_SECRET_ACCESS_KEY: 'secret' },
+    ...NO_CREDENTIALS,
+    AWS_ACCESS_KEY_ID: 'somebody',
+    AWS_SECRET_ACCESS_KEY: 'secret',
     AWS_ENDPOINT_URL: `http://127.0.0.1:${await listen(t, service)}`,
     ETCD_WITNESS_URL: 's3://bucket/pair',
   };

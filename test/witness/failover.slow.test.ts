@@ -85,7 +85,9 @@ test('a member runs alone and is lost too', async (t) => {
     assert.equal(JSON.parse(await httpText(leader, '/health')).health, 'true');
     assert.deepEqual((await cluster.status(leader))?.errors, []);
     const { stdout, exitCode } = await runCommand(process.execPath, [
-      ...[join(repositoryRoot, 'bin', 'kvorum'), 'status', '--command-timeout=30s'],
+      join(repositoryRoot, 'bin', 'kvorum'),
+      'status',
+      '--command-timeout=30s',
       `--endpoints=${leader.clientAddress}`,
     ]);
     assert.equal(exitCode, 0);

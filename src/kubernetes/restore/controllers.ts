@@ -9,8 +9,15 @@ import { asUpdate, haveSameStatus, isAsWanted, withOwners } from './update.js';
 
 /** Controllers make these again. Not so a Secret or a claim that they own: its content would be another. */
 const RUNNING_STATE = [
-  ...['pods/', 'replicasets/', 'controllerrevisions/', 'jobs/', 'leases/'],
-  ...['endpointslices/', 'services/endpoints/', 'resourceclaims/', 'csistoragecapacities/'],
+  'pods/',
+  'replicasets/',
+  'controllerrevisions/',
+  'jobs/',
+  'leases/',
+  'endpointslices/',
+  'services/endpoints/',
+  'resourceclaims/',
+  'csistoragecapacities/',
 ];
 
 /** What `kubectl rollout undo` goes back to. Its controller may make the same record first, or prune it. */

@@ -39,16 +39,16 @@ test("openssl's strict check accepts certificates of our CA and of its own", asy
     for (const line of ['create m1=db.example,fd00::1', 'renew --ca']) {
       await certs.run(line);
       const { stdout, stderr } = await runCommand('openssl', [
-        ...[
-          'verify',
-          '-x509_strict',
-          '-check_ss_sig',
-          '-purpose',
-          'sslserver',
-          '-verify_ip',
-          'fd00::1',
-        ],
-        ...['-CAfile', certs.path('m1/ca.crt'), certs.path('m1/tls.crt')],
+        'verify',
+        '-x509_strict',
+        '-check_ss_sig',
+        '-purpose',
+        'sslserver',
+        '-verify_ip',
+        'fd00::1',
+        '-CAfile',
+        certs.path('m1/ca.crt'),
+        certs.path('m1/tls.crt'),
       ]);
       assert.match(stdout, /: OK\n$/, `${key}: ${stderr}`);
     }

@@ -57,9 +57,17 @@ test(
         (name) => `${(statSync(certs.path(name)).mode & 0o777).toString(8)} ${name}`,
       );
       assert.deepEqual(modes, [
-        ...['700 .', '700 m1', '644 .gitignore', '644 ca.crt', '600 ca.key'],
-        ...['644 m1/ca.crt', '644 m1/tls.crt', '600 m1/tls.key'],
-        ...['644 root/ca.crt', '644 root/tls.crt', '600 root/tls.key'],
+        '700 .',
+        '700 m1',
+        '644 .gitignore',
+        '644 ca.crt',
+        '600 ca.key',
+        '644 m1/ca.crt',
+        '644 m1/tls.crt',
+        '600 m1/tls.key',
+        '644 root/ca.crt',
+        '644 root/tls.crt',
+        '600 root/tls.key',
       ]);
     }
   },

@@ -43,10 +43,14 @@ async function madeAt(t: TestContext, daysAgo: number, days: number): Promise<Ce
 function sign(certs: Certs, file: string, request: Partial<CertificateRequest>): void {
   const certificate = signCertificate(
     {
-      ...{ subject: { CN: 'node' }, isCa: false, hosts: ['10.0.0.9'] },
+      subject: { CN: 'node' },
+      isCa: false,
+      hosts: ['10.0.0.9'],
       publicKey: generateKeyPairSync('ed25519').publicKey,
-      ...{ keyUsages: ['digitalSignature'], extendedUsages: ['serverAuth', 'clientAuth'] },
-      ...{ notBeforeMs: Date.now(), notAfterMs: Date.now() + 500 * DAY_MS },
+      keyUsages: ['digitalSignature'],
+      extendedUsages: ['serverAuth', 'clientAuth'],
+      notBeforeMs: Date.now(),
+      notAfterMs: Date.now() + 500 * DAY_MS,
       ...request,
     },
     createPrivateKey(readFileSync(certs.path('ca.key'))),

@@ -306,8 +306,12 @@ describe("a namespace's deletion", () => {
   it('is listed by revisions for a user who may not read the namespace', async () => {
     await (await begin('/rights/')).finish();
     for (const line of [
-      ...['user add root:r', 'user add g:g', 'role add g', 'user grant-role g g'],
-      ...['role grant-permission g read /rights/pods/shop/ --prefix', 'auth enable'],
+      'user add root:r',
+      'user add g:g',
+      'role add g',
+      'user grant-role g g',
+      'role grant-permission g read /rights/pods/shop/ --prefix',
+      'auth enable',
     ]) {
       await store.kvorum(line);
     }

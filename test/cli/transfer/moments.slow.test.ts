@@ -219,12 +219,12 @@ describe('an undo', () => {
     const rev = `--rev=${await store.put({ '/typed/a': 'good', '-typed/a': 'good' })}`;
     await store.put({ '/typed/a': 'bad', '-typed/a': 'bad' });
     for (const words of [
-      ...[`/typed/ --prefix ${rev}`, `${rev} /typed/ --prefix`, `--prefix ${rev} /typed/`],
-      ...[
-        `/typed/ --prefix -w simple ${rev}`,
-        `--prefix /typed/ ${rev}`,
-        `--prefix -typed/ ${rev}`,
-      ],
+      `/typed/ --prefix ${rev}`,
+      `${rev} /typed/ --prefix`,
+      `--prefix ${rev} /typed/`,
+      `/typed/ --prefix -w simple ${rev}`,
+      `--prefix /typed/ ${rev}`,
+      `--prefix -typed/ ${rev}`,
     ]) {
       assert.match(
         await store.kvorum(`undo ${words}`),

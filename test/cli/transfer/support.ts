@@ -18,14 +18,17 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
       result.stdout += Buffer.from(bytes).toString();
     };
     const terminal = {
-      ...{ stdin: Readable.from([Buffer.from(input)]), write, writeOrDrop: write },
+      stdin: Readable.from([Buffer.from(input)]),
+      write,
+      writeOrDrop: write,
       writeError: (text: string) => {
         result.stderr += text;
         onError(text);
       },
       environment: {
         ETCDCTL_ENDPOINTS: member.clientUrl,
-        ...{ ETCDCTL_COMMAND_TIMEOUT: '60s', ETCDCTL_DIAL_TIMEOUT: '60s' },
+        ETCDCTL_COMMAND_TIMEOUT: '60s',
+        ETCDCTL_DIAL_TIMEOUT: '60s',
       },
       showsProgress: false,
       onInterrupt: () => () => {},
@@ -38,7 +41,9 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
     return { ...result, exitCode };
   }
   return {
-    ...{ member, client, run },
+    member,
+    client,
+    run,
     async kvorum(line: Line, input = '') {
       const { exitCode, stdout, stderr } = await run(line, input);
       assert.equal(exitCode, 0, stdout + stderr);

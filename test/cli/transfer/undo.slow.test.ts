@@ -35,9 +35,15 @@ describe('undo', () => {
     const now = await store.put({ '/a/wrong': 'x', '/a/new\x1b': '4', '/a0': 'later' });
     const undo = `undo --prefix /a/ --rev ${then}`;
     assert.deepEqual((await store.kvorum(undo)).split('\n'), [
-      ...['1 key to create:', '  /a/gone', '    + 1'],
-      ...['1 key to replace:', '  /a/wrong', '    - x', '    + 2'],
-      ...['1 key created later, and kept (see --delete-newer):', '  "/a/new\\x1b"'],
+      '1 key to create:',
+      '  /a/gone',
+      '    + 1',
+      '1 key to replace:',
+      '  /a/wrong',
+      '    - x',
+      '    + 2',
+      '1 key created later, and kept (see --delete-newer):',
+      '  "/a/new\\x1b"',
       '1 key already right',
       `Nothing was changed. To do this, add: --yes --unchanged-since=${now}`,
       '',
@@ -306,8 +312,12 @@ describe('undo', () => {
     const then = await store.put({ '/g/a': 'good' });
     await store.put({ '/g/a': 'bad' });
     for (const line of [
-      ...['user add root:r', 'user add g:g', 'role add g', 'user grant-role g g'],
-      ...['role grant-permission g readwrite /g/ --prefix', 'auth enable'],
+      'user add root:r',
+      'user add g:g',
+      'role add g',
+      'user grant-role g g',
+      'role grant-permission g readwrite /g/ --prefix',
+      'auth enable',
     ]) {
       await store.kvorum(line);
     }

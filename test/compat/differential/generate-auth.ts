@@ -31,17 +31,22 @@ export function drawAuthStep(draw: Draw): Step {
     AuthDisable: {},
   };
   const method = draw.weighted({
-    ...{ UserAdd: 12, UserGet: 8, UserList: 4, UserDelete: 4, UserChangePassword: 3 },
-    ...{
-      UserGrantRole: 10,
-      UserRevokeRole: 5,
-      RoleAdd: 12,
-      RoleGet: 8,
-      RoleList: 4,
-      RoleDelete: 4,
-    },
-    ...{ RoleGrantPermission: 14, RoleRevokePermission: 6, Authenticate: 1, AuthStatus: 2 },
-    ...{ AuthDisable: 1 },
+    UserAdd: 12,
+    UserGet: 8,
+    UserList: 4,
+    UserDelete: 4,
+    UserChangePassword: 3,
+    UserGrantRole: 10,
+    UserRevokeRole: 5,
+    RoleAdd: 12,
+    RoleGet: 8,
+    RoleList: 4,
+    RoleDelete: 4,
+    RoleGrantPermission: 14,
+    RoleRevokePermission: 6,
+    Authenticate: 1,
+    AuthStatus: 2,
+    AuthDisable: 1,
   });
   return { do: 'call', method, request: requests[method] ?? {} };
 }

@@ -129,9 +129,21 @@ function drawManagementStep(draw: Draw): Step {
     AuthEnable: {},
   };
   const method = draw.weighted({
-    ...{ UserAdd: 5, UserGet: 6, UserList: 2, UserDelete: 2, UserChangePassword: 2 },
-    ...{ UserGrantRole: 10, UserRevokeRole: 5, RoleAdd: 5, RoleGet: 6, RoleList: 2, RoleDelete: 2 },
-    ...{ RoleGrantPermission: 14, RoleRevokePermission: 6, AuthStatus: 3, AuthEnable: 1 },
+    UserAdd: 5,
+    UserGet: 6,
+    UserList: 2,
+    UserDelete: 2,
+    UserChangePassword: 2,
+    UserGrantRole: 10,
+    UserRevokeRole: 5,
+    RoleAdd: 5,
+    RoleGet: 6,
+    RoleList: 2,
+    RoleDelete: 2,
+    RoleGrantPermission: 14,
+    RoleRevokePermission: 6,
+    AuthStatus: 3,
+    AuthEnable: 1,
   });
   return call(method, requests[method] ?? {});
 }

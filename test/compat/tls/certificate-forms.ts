@@ -302,7 +302,11 @@ export const THEMES: readonly (readonly Trait[])[][] = [
 /** A sound chain for 127.0.0.1. `name` keeps its certificates apart from those of other plans. */
 export function planOf(name: string, intermediates = 0): Plan {
   const draftOf = (level: number, issuer: Draft | undefined): Draft => ({
-    ...{ version: 3, serial: Buffer.of(level + 1), issuer, hash: 'sha256', days: [-1, 9] },
+    version: 3,
+    serial: Buffer.of(level + 1),
+    issuer,
+    hash: 'sha256',
+    days: [-1, 9],
     subject: nameOf(`${name} ${level}`),
     keys: keysOf('p256', String(level)),
     extensions: [

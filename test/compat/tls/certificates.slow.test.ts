@@ -55,8 +55,11 @@ function server(t: TestContext, program: Program): Judge {
     const member = await startMember(t, {
       program,
       flags: [
-        ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-        ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`, `--trusted-ca-file=${caFile}`],
+        `--listen-client-urls=${url}`,
+        `--advertise-client-urls=${url}`,
+        `--cert-file=${certFile}`,
+        `--key-file=${keyFile}`,
+        `--trusted-ca-file=${caFile}`,
       ],
     });
     const verdicts: boolean[] = [];

@@ -31,7 +31,9 @@ async function bodyOf(t: TestContext, messages: readonly Message[], request = RE
       for (const message of messages) call.write(message);
       call.end(new RpcError(GrpcCode.unavailable, 'the end'));
     },
-    ...{ message() {}, drained() {}, closed() {} },
+    message() {},
+    drained() {},
+    closed() {},
   });
   let longestWrite = 0;
   class MeasuredExchange extends HttpExchange {
@@ -50,8 +52,11 @@ async function bodyOf(t: TestContext, messages: readonly Message[], request = RE
       timeoutMs: undefined,
     };
     new GatewayStream(setup, {
-      ...{ clock, memory: new MemoryBudget(1e9), maxReceiveBytes: 1e6 },
-      ...{ slots: new Semaphore(1), turns: new TurnQueue({ clock }) },
+      clock,
+      memory: new MemoryBudget(1e9),
+      maxReceiveBytes: 1e6,
+      slots: new Semaphore(1),
+      turns: new TurnQueue({ clock }),
     });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

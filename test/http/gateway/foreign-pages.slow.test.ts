@@ -39,8 +39,12 @@ test('only pages that are trusted act as the user whom the certificate names', a
   const address = `127.0.0.1:${clientPort}`;
   const url = `https://${address}`;
   const flags = [
-    ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, '--bcrypt-cost=4'],
-    ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`, '--client-cert-auth'],
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    '--bcrypt-cost=4',
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    '--client-cert-auth',
     `--trusted-ca-file=${authority.caFile}`,
   ];
   const options = {

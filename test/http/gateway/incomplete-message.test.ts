@@ -51,8 +51,11 @@ function setUp(limitBytes: number) {
   const clock = new ManualClock();
   const memory = new MemoryBudget(limitBytes);
   const dependencies = {
-    ...{ clock, memory, maxReceiveBytes: 1_000_000 },
-    ...{ slots: new Semaphore(100), turns: new TurnQueue({ clock }) },
+    clock,
+    memory,
+    maxReceiveBytes: 1_000_000,
+    slots: new Semaphore(100),
+    turns: new TurnQueue({ clock }),
   };
   const open = (method: RpcMethod): TestExchange => {
     const exchange = new TestExchange();

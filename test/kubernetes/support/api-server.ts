@@ -54,10 +54,13 @@ export async function startApiServer(
   const signingKeyFile = write('service-accounts.key', newSigningKey());
   const daemon = new Daemon('kube-apiserver', [
     `--etcd-servers=${etcdServers.join()}`,
-    ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1', `--secure-port=${port}`],
+    '--bind-address=127.0.0.1',
+    '--advertise-address=127.0.0.1',
+    `--secure-port=${port}`,
     // It refuses to publish a loopback address as the endpoint of the service `kubernetes`.
     '--endpoint-reconciler-type=none',
-    ...[`--tls-cert-file=${certFile}`, `--tls-private-key-file=${keyFile}`],
+    `--tls-cert-file=${certFile}`,
+    `--tls-private-key-file=${keyFile}`,
     `--token-auth-file=${write('tokens.csv', `${token},admin,admin,system:masters\n`)}`,
     '--authorization-mode=RBAC',
     `--service-account-issuer=${url}`,

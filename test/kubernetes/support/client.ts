@@ -109,7 +109,10 @@ export class KubernetesClient {
     const { url, authority, token } = this.#options;
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const call = request(`${url}${path}`, {
-      ...{ method, ca: authority, agent: false, timeout: timeoutMs },
+      method,
+      ca: authority,
+      agent: false,
+      timeout: timeoutMs,
       headers: { authorization: `Bearer ${token}`, 'content-type': type },
     });
     call.on('timeout', () => call.destroy(new Error(`${method} ${path}: no answer`)));

@@ -28,7 +28,9 @@ export interface Item extends KubernetesObject {
 }
 
 export const podSpec = (image: string) => ({
-  ...{ nodeName: NODE, terminationGracePeriodSeconds: 0, tolerations: [{ operator: 'Exists' }] },
+  nodeName: NODE,
+  terminationGracePeriodSeconds: 0,
+  tolerations: [{ operator: 'Exists' }],
   containers: [{ name: 'web', image }],
 });
 

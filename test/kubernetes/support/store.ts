@@ -50,8 +50,10 @@ export class Store {
         `--initial-advertise-peer-urls=${secure(place.peerPort)}`,
         `--initial-cluster=${cluster}`,
         ...['--', '--peer-'].flatMap((prefix) => [
-          ...[`${prefix}cert-file=${certFile}`, `${prefix}key-file=${keyFile}`],
-          ...[`${prefix}trusted-ca-file=${authority.caFile}`, `${prefix}client-cert-auth`],
+          `${prefix}cert-file=${certFile}`,
+          `${prefix}key-file=${keyFile}`,
+          `${prefix}trusted-ca-file=${authority.caFile}`,
+          `${prefix}client-cert-auth`,
         ]),
         '--feature-gates=InitialCorruptCheck=true',
         '--watch-progress-notify-interval=5s',
@@ -110,10 +112,15 @@ export class Store {
     for (const { name, dataDirectory, peerPort } of this.members) {
       removeDirectory(dataDirectory);
       const restored = await run('etcdutl', [
-        ...['snapshot', 'restore', snapshotFile, `--data-dir=${dataDirectory}`, `--name=${name}`],
+        'snapshot',
+        'restore',
+        snapshotFile,
+        `--data-dir=${dataDirectory}`,
+        `--name=${name}`,
         `--initial-cluster=${initialCluster(this.members)}`,
         `--initial-advertise-peer-urls=${secure(peerPort)}`,
-        ...[`--bump-revision=${RESTORE_BUMP}`, '--mark-compacted'],
+        `--bump-revision=${RESTORE_BUMP}`,
+        '--mark-compacted',
       ]);
       succeeded(restored);
     }

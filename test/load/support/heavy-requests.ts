@@ -73,7 +73,8 @@ const NESTED_HEAVY_WRITES: readonly HeavyRequest[] = [
           success: times(60, (inner) => ({
             requestTxn: {
               compare: compares(1, () => ({
-                ...{ target: CompareTarget.VALUE, result: CompareResult.NOT_EQUAL },
+                target: CompareTarget.VALUE,
+                result: CompareResult.NOT_EQUAL,
                 value: Buffer.from(`value-${50_000 + outer * 60 + inner}`),
               })),
             },
@@ -94,7 +95,8 @@ const SIMILAR_HEAVY_WRITES: readonly HeavyRequest[] = [
   },
   txn('a delete of everything after 20 comparisons of all values', {
     compare: compares(20, (index) => ({
-      ...{ target: CompareTarget.VALUE, result: CompareResult.NOT_EQUAL },
+      target: CompareTarget.VALUE,
+      result: CompareResult.NOT_EQUAL,
       value: Buffer.from(`none ${index}`),
     })),
     success: [everything],
@@ -107,7 +109,10 @@ const HEAVY_READS: readonly HeavyRequest[] = [
   range('everything, by value', { sortTarget: SortTarget.VALUE, sortOrder: DESCEND }),
   range('the newest key', { sortTarget: SortTarget.CREATE, sortOrder: DESCEND, limit: 1 }),
   range('half of the keys, by version', {
-    ...{ sortTarget: SortTarget.VERSION, sortOrder: ASCEND, limit: 50_000, keysOnly: true },
+    sortTarget: SortTarget.VERSION,
+    sortOrder: ASCEND,
+    limit: 50_000,
+    keysOnly: true,
   }),
   range('a filter that nothing passes', { minCreateRevision: 2 ** 50 }),
   range('all keys, values looked at', { sortTarget: SortTarget.VALUE, keysOnly: true }),
@@ -117,7 +122,10 @@ const HEAVY_READS: readonly HeavyRequest[] = [
   }),
   txn('20 ranges, each sorted for itself', {
     success: ranges(20, (index) => ({
-      ...{ sortTarget: SortTarget.MOD, sortOrder: DESCEND, limit: 10, minModRevision: index },
+      sortTarget: SortTarget.MOD,
+      sortOrder: DESCEND,
+      limit: 10,
+      minModRevision: index,
     })),
   }),
   txn('127 counts of the past', {
@@ -125,23 +133,30 @@ const HEAVY_READS: readonly HeavyRequest[] = [
   }),
   txn('127 pages in no order', {
     success: ranges(127, (index) => ({
-      ...{ sortTarget: SortTarget.VALUE, sortOrder: NONE, limit: 100 + index, keysOnly: true },
+      sortTarget: SortTarget.VALUE,
+      sortOrder: NONE,
+      limit: 100 + index,
+      keysOnly: true,
     })),
   }),
   txn('20 comparisons of all values', {
     compare: compares(20, (index) => ({
-      ...{ target: CompareTarget.VALUE, result: CompareResult.GREATER },
+      target: CompareTarget.VALUE,
+      result: CompareResult.GREATER,
       value: Buffer.from(`value${index}`.slice(0, 5 - (index % 5))),
     })),
   }),
   txn('128 comparisons of all versions', {
     compare: compares(128, (index) => ({
-      ...{ target: CompareTarget.VERSION, result: CompareResult.NOT_EQUAL, version: 10 + index },
+      target: CompareTarget.VERSION,
+      result: CompareResult.NOT_EQUAL,
+      version: 10 + index,
     })),
   }),
   txn('20 comparisons with values that are missing', {
     compare: compares(20, (index) => ({
-      ...{ target: CompareTarget.VALUE, result: CompareResult.NOT_EQUAL },
+      target: CompareTarget.VALUE,
+      result: CompareResult.NOT_EQUAL,
       value: Buffer.from(`value-5${index}x`),
     })),
   }),

@@ -62,7 +62,9 @@ async function compareUsage(store: MvccStore, model: Model, random: Random): Pro
   };
   const expected = usageOf(model, question);
   const options = {
-    ...{ ...question, delimiter: '/', descend: false },
+    ...question,
+    delimiter: '/',
+    descend: false,
     writesSince: () => question.writesSince,
   };
   const answer = store.inspector.usage(options, HERE);
@@ -76,8 +78,10 @@ async function compareRevisions(store: MvccStore, model: Model, random: Random):
   const prefix = pick(random, ['', '/', 'a', 'a/']);
   const bound = () => random.below(2) * random.below(model.revision + 2);
   const question = {
-    ...{ prefix, limit: 1 + random.below(6) },
-    ...{ after: bound(), before: bound() },
+    prefix,
+    limit: 1 + random.below(6),
+    after: bound(),
+    before: bound(),
   };
   const expected = revisionsOf(model, question);
   const range = { start: prefix, end: `${prefix}\u0100` };
@@ -181,7 +185,11 @@ async function filledStore(keys: number): Promise<MvccStore> {
 
 const EMPTY = Buffer.alloc(0);
 const EVERYTHING = {
-  ...{ prefix: '', delimiter: '/', limit: 10, descend: false, allowed: ALL_KEYS },
+  prefix: '',
+  delimiter: '/',
+  limit: 10,
+  descend: false,
+  allowed: ALL_KEYS,
   order: 'bytes' as const,
   writesSince: () => 0,
 };

@@ -58,8 +58,10 @@ export function usageOf(model: Model, question: UsageQuery) {
     const bytesOf = (some: readonly ModelChange[] = []) =>
       some.reduce((sum, { record }) => sum + record.length, 0);
     return {
-      ...{ keys: newest?.length, liveBytes: bytesOf(newest) },
-      ...{ oldVersions: old?.length, oldBytes: bytesOf(old) },
+      keys: newest?.length,
+      liveBytes: bytesOf(newest),
+      oldVersions: old?.length,
+      oldBytes: bytesOf(old),
       writes: changes.filter(({ main }) => main > writesSince).length,
       newestRevision: Math.max(0, ...changes.map(({ main }) => main)),
     } as Omit<PrefixUsage, 'name' | 'isKey'>;
@@ -70,7 +72,9 @@ export function usageOf(model: Model, question: UsageQuery) {
     .sort((a, b) => MEASURES[order](b.usage) - MEASURES[order](a.usage));
   const rest = children.slice(limit);
   return {
-    ...{ revision: model.revision, compactedRevision: model.compacted, prefix },
+    revision: model.revision,
+    compactedRevision: model.compacted,
+    prefix,
     children: children.slice(0, limit).map(({ usage }) => usage),
     total: { name: '', isKey: false, ...sumUp(counted) },
     rest: { name: '', isKey: false, ...sumUp(rest.flatMap(({ items }) => items)) },
@@ -84,13 +88,22 @@ export function historyOf(model: Model, key: string) {
     const { createRevision, version, lease } = KeyValue.decode(record);
     const bytes = Buffer.from(value ?? '', 'latin1');
     return {
-      ...{ revision: main, isDeletion: value === undefined, createRevision, version, lease },
-      ...{ value: bytes, valueBytes: bytes.length, sizeBytes: record.length },
+      revision: main,
+      isDeletion: value === undefined,
+      createRevision,
+      version,
+      lease,
+      value: bytes,
+      valueBytes: bytes.length,
+      sizeBytes: record.length,
     };
   });
   const first = versions.at(-1);
   return {
-    ...{ revision: model.revision, compactedRevision: model.compacted, versions, more: false },
+    revision: model.revision,
+    compactedRevision: model.compacted,
+    versions,
+    more: false,
     isComplete: first === undefined ? model.compacted <= 0 : first.version === 1,
     missingVersions: Math.max((first?.version ?? 0) - 1, 0),
   };
@@ -120,8 +133,10 @@ export function revisionsOf(
     return { revision, puts: own.length - deletions, deletions, firstKey };
   });
   return {
-    ...{ revision: model.revision, compactedRevision: model.compacted },
-    ...{ revisions: all.slice(0, limit), more: all.length > limit },
+    revision: model.revision,
+    compactedRevision: model.compacted,
+    revisions: all.slice(0, limit),
+    more: all.length > limit,
     repeatsKey: new Set(changes.map(({ key }) => key)).size < changes.length,
   };
 }

@@ -227,8 +227,19 @@ class Steps {
 }
 
 const STEPS = [
-  ...['crash', 'campaign', 'vote', 'win', 'propose', 'proposeChange', 'follow', 'hear', 'commit'],
-  ...['claim', 'listOther', 'land', 'confirm'],
+  'crash',
+  'campaign',
+  'vote',
+  'win',
+  'propose',
+  'proposeChange',
+  'follow',
+  'hear',
+  'commit',
+  'claim',
+  'listOther',
+  'land',
+  'confirm',
 ] as readonly ('crash' | 'campaign')[];
 
 function check({ members, record, committed }: State): void {
@@ -301,8 +312,18 @@ interface Visit {
 /** Visits every state within the bounds, the nearest first. */
 export function search(bounds: Bounds): Search {
   const member = (): Member => ({
-    ...{ term: 0, hasVoted: false, log: [], role: 'follower', isAlone: false, match: 0, commit: 0 },
-    ...{ awaits: 'nothing', write: null, append: null, ack: null, grant: 0 },
+    term: 0,
+    hasVoted: false,
+    log: [],
+    role: 'follower',
+    isAlone: false,
+    match: 0,
+    commit: 0,
+    awaits: 'nothing',
+    write: null,
+    append: null,
+    ack: null,
+    grant: 0,
   });
   const record = { term: 0, members: BOTH };
   const start: State = { members: [member(), member()], record, committed: [] };

@@ -15,8 +15,11 @@ import {
 } from '../../../src/recovery/migration/etcd-membership.js';
 
 const member = (id: bigint, isLearner = false): Member => ({
-  ...{ id, isLearner, name: `m${id}` },
-  ...{ peerUrls: [`http://m${id}:2380`], clientUrls: [] },
+  id,
+  isLearner,
+  name: `m${id}`,
+  peerUrls: [`http://m${id}:2380`],
+  clientUrls: [],
 });
 
 const start = (voters: bigint[], learners: bigint[] = []): ConfState => ({

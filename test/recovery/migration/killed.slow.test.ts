@@ -33,7 +33,8 @@ const startOwn = (cleanup: Cleanup, dataDirectory: string): Promise<Member> =>
   startMember(cleanup, { dataDirectory, readyTimeoutMs: TIMEOUT_MS });
 const startEtcd = (cleanup: Cleanup, dataDirectory: string): Promise<Member> =>
   startMember(cleanup, {
-    ...{ dataDirectory, readyTimeoutMs: TIMEOUT_MS },
+    dataDirectory,
+    readyTimeoutMs: TIMEOUT_MS,
     ...(etcd && { program: etcd }),
   });
 

@@ -33,7 +33,11 @@ test('a member has the file, and no etcd starts or restores from it', async (t) 
   await member.stop();
   await assert.rejects(startMember(t, { program, dataDirectory }), /invalid database/);
   const stock = await runCommand(join(dirname(program.command), 'etcdctl'), [
-    ...['snapshot', 'restore', path, '--skip-hash-check', `--data-dir=${newPath(t)}`],
+    'snapshot',
+    'restore',
+    path,
+    '--skip-hash-check',
+    `--data-dir=${newPath(t)}`,
   ]);
   assert.notEqual(stock.exitCode, 0);
   const target = newPath(t);

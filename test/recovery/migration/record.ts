@@ -50,7 +50,8 @@ async function writeAfterRestart(client: EtcdClient): Promise<void> {
   for (const name of ['root', 'developer']) await client.call(Auth.methods.roleAdd, { name });
   const perm = {
     permType: Permission_Type.READWRITE,
-    ...{ key: Buffer.from('key/'), rangeEnd: Buffer.from('key0') },
+    key: Buffer.from('key/'),
+    rangeEnd: Buffer.from('key0'),
   };
   await client.call(Auth.methods.roleGrantPermission, { name: 'developer', perm });
   await client.call(Auth.methods.userAdd, { name: 'root', password: 'of root' });
@@ -73,7 +74,8 @@ async function describeMember(client: EtcdClient): Promise<Expected> {
   const { members } = await client.call(Cluster.methods.memberList, {});
   const { raftAppliedIndex } = await client.call(Maintenance.methods.status, {});
   const { grantedTtl, keys } = await client.call(Lease.methods.leaseTimeToLive, {
-    ...{ id: 4369n, keys: true },
+    id: 4369n,
+    keys: true,
   });
   const { users } = await client.call(Auth.methods.userList, {});
   const roleOf = new Map([
@@ -83,13 +85,16 @@ async function describeMember(client: EtcdClient): Promise<Expected> {
   return {
     memberId: `${header?.memberId}`,
     clusterId: `${header?.clusterId}`,
-    ...{ revision, hashKV, consistentIndex: Number(raftAppliedIndex) },
+    revision,
+    hashKV,
+    consistentIndex: Number(raftAppliedIndex),
     keys: kvs.map(({ key, value }) => ({ key: key.toString('base64'), value: value.toString() })),
     leases: [
       { id: '4369', grantedTTL: grantedTtl, keys: keys.map((key) => key.toString('base64')) },
     ],
     users: users.map((name) => ({
-      ...{ name, roles: roleOf.get(name) ?? [] },
+      name,
+      roles: roleOf.get(name) ?? [],
       password: PASSWORDS.get(name) ?? null,
     })),
     roles: [
@@ -122,7 +127,10 @@ async function record(path: string): Promise<void> {
   try {
     const dataDirectory = join(temporaryDirectory(cleanup), 'data');
     const member = await startMember(cleanup, {
-      ...{ program, dataDirectory, name: 'm1', flags: ['--snapshot-count=20'] },
+      program,
+      dataDirectory,
+      name: 'm1',
+      flags: ['--snapshot-count=20'],
     });
     const client = new EtcdClient(member.clientAddress);
     cleanup.after(() => client.close());

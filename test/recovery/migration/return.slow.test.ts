@@ -28,7 +28,9 @@ const flags = ['--snapshot-count=200', '--max-request-bytes=3000000'];
 
 function start(test: TestContext, dataDirectory: string, program?: Program): Promise<Member> {
   return startMember(test, {
-    ...{ dataDirectory, flags, readyTimeoutMs: TIMEOUT_MS },
+    dataDirectory,
+    flags,
+    readyTimeoutMs: TIMEOUT_MS,
     ...(program && { program }),
   });
 }

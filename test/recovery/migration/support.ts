@@ -177,7 +177,9 @@ export async function holdingsOf(address: string): Promise<Holdings> {
     const { alarms } = await client.call(Maintenance.methods.alarm, {});
     const { members } = await client.call(Cluster.methods.memberList, {});
     return {
-      ...{ revision, hash, compactRevision },
+      revision,
+      hash,
+      compactRevision,
       earlierHashes: await earlierHashes(client, Math.max(0, compactRevision), revision),
       leases: await leasesOf(client),
       users: await usersOf(client),

@@ -25,7 +25,9 @@ import { repositoryRoot } from '../../support/repository.js';
 
 const LOST = 'lost+found';
 const BOOTSTRAP = {
-  ...{ name: 'default', initialClusterToken: 'restored', revisionBump: 0 },
+  name: 'default',
+  initialClusterToken: 'restored',
+  revisionBump: 0,
   initialMembers: [{ name: 'default', peerUrls: ['http://localhost:2380'] }],
 };
 
@@ -184,12 +186,11 @@ test('etcd starts no member on what a killed migrate leaves', async (t) => {
   await forEtcd(volume, new ObservedDisk(copyOnce));
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const etcd = new RunningCommand(command, [
-    ...[
-      `--data-dir=${left}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-    ],
-    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+    `--data-dir=${left}`,
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
     `--initial-cluster=default=${peer}`,
   ]);
   t.after(() => etcd.signal('SIGKILL'));

@@ -29,7 +29,12 @@ test('a restore that fails leaves alone what a server has begun there meanwhile'
     writeFileSync(join(dataDir, 'member', 'log'), 'acknowledged');
   };
   const options = {
-    ...{ snapshotPath, dataDir, walDir: '', name: 'a', skipHashCheck: false, revisionBump: 0 },
+    snapshotPath,
+    dataDir,
+    walDir: '',
+    name: 'a',
+    skipHashCheck: false,
+    revisionBump: 0,
     initialMembers: [{ name: 'a', peerUrls: ['http://localhost:2380'] }],
     initialClusterToken: 'restored',
   };

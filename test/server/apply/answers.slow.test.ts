@@ -134,7 +134,8 @@ test('thousands of comparisons are too many if each is of another large range', 
   transaction.commit();
   const comparing = (start: (index: number) => string): TxnRequest => {
     const compare = Array.from({ length: 3000 }, (_, index) => ({
-      ...{ key: Buffer.from(start(index)), rangeEnd: Buffer.from('2') },
+      key: Buffer.from(start(index)),
+      rangeEnd: Buffer.from('2'),
     }));
     return TxnRequest.decode(TxnRequest.encode({ compare }));
   };

@@ -69,7 +69,9 @@ export class AppliedMember {
         confChanges: new ConfChangeApplier(
           { localId: 1n },
           {
-            ...{ node: node.raw, cluster, logger: silentLogger },
+            node: node.raw,
+            cluster,
+            logger: silentLogger,
             connections: { addPeer() {}, updatePeer() {}, removePeer() {} },
             saveConfState: (confState) => saveConfState(backend, confState),
           },
@@ -117,8 +119,15 @@ export class AppliedMember {
       failed() {},
     };
     this.state.store.openWatchStream(sink).create({
-      ...{ id: 0n, start: '\0', end: '\0', startRevision: 0, noPut: false, noDelete: false },
-      ...{ prevKv: true, progressNotify: false, fragment: false },
+      id: 0n,
+      start: '\0',
+      end: '\0',
+      startRevision: 0,
+      noPut: false,
+      noDelete: false,
+      prevKv: true,
+      progressNotify: false,
+      fragment: false,
     });
   }
 

@@ -63,8 +63,12 @@ function createChanges(setting: Setting = {}) {
   const proposed: ConfChange[] = [];
   const forwarded: [bigint, number][] = [];
   const raft = {
-    ...{ isLeader: true, hasLeader: true, match: 100, areReplicating: true },
-    ...{ committedIndex: 0, appliedIndex: 0 },
+    isLeader: true,
+    hasLeader: true,
+    match: 100,
+    areReplicating: true,
+    committedIndex: 0,
+    appliedIndex: 0,
     ...setting.raft,
   };
   let nextId = 100n;

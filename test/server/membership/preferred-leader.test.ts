@@ -10,7 +10,9 @@ import { turns } from '../../support/wait.js';
 const members = [1n, 2n, 3n].map((id) => ({
   id,
   peerUrls: ['http://unreachable:2380', `http://127.0.0.1:${id}`],
-  ...{ isLearner: false, name: `m${id}`, clientUrls: [] },
+  isLearner: false,
+  name: `m${id}`,
+  clientUrls: [],
 }));
 
 /** Member 1 with a priority of 5, while member 2 leads without one. */
@@ -30,12 +32,10 @@ function createPreferredLeader() {
   const preferred = new PreferredLeader(
     { localId: 1n, priority: 5, electionTimeoutMs: 1000 },
     {
-      ...{
-        scope: clock.scope,
-        logger: silentLogger,
-        cluster: unsavedCluster(members),
-        driver: member,
-      },
+      scope: clock.scope,
+      logger: silentLogger,
+      cluster: unsavedCluster(members),
+      driver: member,
       queries: telling(async (url) => {
         if (url.includes('unreachable')) throw new Error('connection refused');
         return { leaderPriority: 0, reachable: member.reachedByLeader };

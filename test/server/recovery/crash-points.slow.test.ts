@@ -26,7 +26,9 @@ const CUTTING = { snapshotCount: 4, snapshotCatchupEntries: 2 };
 type State = readonly [revision: number, hash: number];
 
 const empty = (index: number, term: number): Entry => ({
-  ...{ type: EntryType.normal, term, index },
+  type: EntryType.normal,
+  term,
+  index,
   data: Buffer.alloc(0),
 });
 const puts = (first: number, last: number, term: number, value?: string): Entry[] =>

@@ -27,12 +27,18 @@ const COMMITTED = 3;
 const DEPENDENCIES = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
 
 const write = (index: number): Entry => ({
-  ...{ type: EntryType.normal, term: 2, index, data: Buffer.from(`write ${index}`) },
+  type: EntryType.normal,
+  term: 2,
+  index,
+  data: Buffer.from(`write ${index}`),
 });
 
 function removal(index: number, nodeId: bigint): Entry {
   const change: ConfChange = {
-    ...{ id: 9n, type: ConfChangeType.removeNode, nodeId, context: EMPTY_BYTES },
+    id: 9n,
+    type: ConfChangeType.removeNode,
+    nodeId,
+    context: EMPTY_BYTES,
   };
   return { type: confChangeEntryType(change), term: 2, index, data: encodeConfChange(change) };
 }
@@ -47,8 +53,15 @@ async function forcedStorage(dir: string, uncommitted: readonly Entry[]): Promis
   storage.append(entries);
   storage.setHardState(hardState);
   const log = {
-    ...{ wal, storage, memberId: 1n, clusterId: 5n, bootstrapPeers: [], remotes: [], origin: '' },
-    ...{ confState: MEMBERS, snapshotIndex: 0 },
+    wal,
+    storage,
+    memberId: 1n,
+    clusterId: 5n,
+    bootstrapPeers: [],
+    remotes: [],
+    origin: '',
+    confState: MEMBERS,
+    snapshotIndex: 0,
   };
   await forceNewCluster(log, APPLIED, { logger: silentLogger, random: seededRandom(1) });
   await wal.close();

@@ -16,7 +16,10 @@ test('a follower with much memory, whose disk hangs, takes a limited number of s
     {
       driver: { outlets: { peers: { pauseAppends() {} } } },
       node: { ...node, committedIndex: 0 },
-      ...{ appends: { isBlocked: false }, applies, durable: { index: 0 }, room: undefined },
+      appends: { isBlocked: false },
+      applies,
+      durable: { index: 0 },
+      room: undefined,
       unapplied: new UnappliedBytes(() => 0),
     },
   );

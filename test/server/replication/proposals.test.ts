@@ -28,7 +28,10 @@ function createProposals(
   const raft = { term: 1, isStamped: true };
   const proposals = new Proposals(
     {
-      ...{ maxRequestBytes: 1000, timeoutMs: 7000, maxWaiting: 3, maxWaitingBytes: 500 },
+      maxRequestBytes: 1000,
+      timeoutMs: 7000,
+      maxWaiting: 3,
+      maxWaitingBytes: 500,
       ...options.limits,
       prefersLeaseEnds: options.prefersLeaseEnds ?? false,
     },

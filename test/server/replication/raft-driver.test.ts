@@ -133,7 +133,9 @@ async function startLoading(cleanup: Cleanup) {
 }
 
 const entryAt = (index: number, text: string, term = 1) => ({
-  ...{ type: EntryType.normal, term, index },
+  type: EntryType.normal,
+  term,
+  index,
   data: Buffer.from(text),
 });
 

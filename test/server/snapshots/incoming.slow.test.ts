@@ -44,7 +44,10 @@ function createReceiver(test: TestContext, options: ReceiverOptions = {}): Recei
   const incoming = new IncomingSnapshots(
     maxDatabaseBytes === undefined ? { snapDirectory } : { snapDirectory, maxDatabaseBytes },
     {
-      ...{ staging, disk, clock: systemClock, logger: silentLogger },
+      staging,
+      disk,
+      clock: systemClock,
+      logger: silentLogger,
       driver: { awaitsSnapshot: isAwaited },
     },
   );

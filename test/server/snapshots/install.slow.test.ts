@@ -202,7 +202,11 @@ describe('an installed snapshot', () => {
     const data = await openOldMember(test);
     const { staging, snapshotter, state } = data;
     const installer = new SnapshotInstaller({
-      ...{ staging, snapshotter, state, clock: systemClock, logger: silentLogger },
+      staging,
+      snapshotter,
+      state,
+      clock: systemClock,
+      logger: silentLogger,
       truncator: { snapshotIndex: 0, whenIdle: async () => {} },
     });
     const persist = (): Promise<void> => assert.fail('nothing may be made durable');

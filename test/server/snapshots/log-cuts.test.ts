@@ -58,7 +58,11 @@ async function restartTruncator(
   const truncator = new LogTruncator(
     { snapshotCount: 100, catchupEntries: 50, maxWals: 5 },
     {
-      ...{ wal, storage, scope: scopeOf(test), logger: silentLogger, failed },
+      wal,
+      storage,
+      scope: scopeOf(test),
+      logger: silentLogger,
+      failed,
       syncBackend: async () => {},
       snapshotter: new Snapshotter(
         { directory: snapDirectory },

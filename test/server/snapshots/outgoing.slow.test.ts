@@ -69,12 +69,26 @@ async function createSender(test: TestContext) {
 function snapshotMessage(to: bigint, index: number): Message {
   const empty = new Uint8Array(0);
   const confState = {
-    ...{ voters: [MEMBER], learners: [], votersOutgoing: [], learnersNext: [] },
+    voters: [MEMBER],
+    learners: [],
+    votersOutgoing: [],
+    learnersNext: [],
     autoLeave: false,
   };
   return {
-    ...{ type: MessageType.snapshot, to, from: 1n, term: 9, logTerm: 0, index: 0, entries: [] },
-    ...{ commit: 0, vote: 0n, reject: false, rejectHint: 0, context: empty, responses: [] },
+    type: MessageType.snapshot,
+    to,
+    from: 1n,
+    term: 9,
+    logTerm: 0,
+    index: 0,
+    entries: [],
+    commit: 0,
+    vote: 0n,
+    reject: false,
+    rejectHint: 0,
+    context: empty,
+    responses: [],
     snapshot: { data: empty, metadata: { index, term: 2, confState } },
   };
 }

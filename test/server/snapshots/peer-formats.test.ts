@@ -17,11 +17,9 @@ function setUp({ liveBytes = 1e9, comparesHashes = false } = {}) {
   const formats = new PeerFormats(
     { memberId: 1n, comparesHashes },
     {
-      ...{
-        clock,
-        backend: { liveBytes },
-        queries: telling(async () => ({ store: await peer.answer() })),
-      },
+      clock,
+      backend: { liveBytes },
+      queries: telling(async () => ({ store: await peer.answer() })),
       cluster: { member: () => member, membersExcept: () => [member] },
     },
   );

@@ -25,12 +25,10 @@ test('the files of a snapshot count while they wait in memory', async (context) 
   const incoming = new IncomingSnapshots(
     { snapDirectory: join(directory, 'snap') },
     {
-      ...{
-        disk,
-        clock: systemClock,
-        logger: silentLogger,
-        driver: { awaitsSnapshot: () => false },
-      },
+      disk,
+      clock: systemClock,
+      logger: silentLogger,
+      driver: { awaitsSnapshot: () => false },
       staging: new StagingDirectory(directory, disk),
     },
   );

@@ -189,7 +189,11 @@ function fillIn(outline: Outline, dice: Dice): Case {
   } as const;
   const { isAged, hasOwnToken, replaced, absence, writes } = { ...drawn, ...outline };
   return {
-    ...{ deployment, hasBackup, isAged, hasOwnToken, replaced },
+    deployment,
+    hasBackup,
+    isAged,
+    hasOwnToken,
+    replaced,
     hasLearner: getsLearner || deployment.endsWith('learner'),
     disasters: [{ fates, recipe, absence, writes, ...(lateMs !== undefined && { lateMs }) }],
   };
@@ -288,7 +292,10 @@ const STORIES: readonly Story[] = [
 function casesOf(story: Story, number: number): Case[] {
   const dice = new Dice(`story ${number}`);
   return WRITES.map((writes) => ({
-    ...{ hasBackup: false, hasLearner: false, isAged: dice.once(3), hasOwnToken: dice.once(2) },
+    hasBackup: false,
+    hasLearner: false,
+    isAged: dice.once(3),
+    hasOwnToken: dice.once(2),
     replaced: 'none',
     ...story,
     disasters: story.disasters.map((each) => ({ absence: 'off', writes, ...each })),

@@ -76,7 +76,11 @@ export class Site {
     }
     if (hasWitness(deployment)) this.#witness = new SimWitness(dice, scheduler, () => false);
     const world = {
-      ...{ dice, scheduler, network: this.#network, bucket: this.bucket, loadMs: 0 },
+      dice,
+      scheduler,
+      network: this.#network,
+      bucket: this.bucket,
+      loadMs: 0,
       witness: this.#witness,
       restoresAtFirst: deployment === 'chart',
       loggerOf: (machine: SimMachine) => this.#overhear(machine, loggerOf(machine.life, scheduler)),
@@ -111,7 +115,10 @@ export class Site {
         logger[level](message, fields);
       };
     const overheard: Logger = {
-      ...{ debug() {}, info: passOn('info'), warn: passOn('warn'), error: passOn('error') },
+      debug() {},
+      info: passOn('info'),
+      warn: passOn('warn'),
+      error: passOn('error'),
       child: () => overheard,
     };
     return overheard;

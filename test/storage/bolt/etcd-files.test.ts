@@ -204,7 +204,9 @@ function keysOf(store: MvccStore, revision = 0): ExpectedKey[] {
     return {
       key: key.toString('base64'),
       value: value.toString('base64'),
-      ...{ createRevision, modRevision, version },
+      createRevision,
+      modRevision,
+      version,
       lease: lease.toString(),
     };
   });

@@ -91,7 +91,9 @@ describe('the v2 store', () => {
       const [member, ...others] = decodeV2Members(data);
       assert.deepEqual(others, []);
       assert.deepEqual(member, {
-        ...{ id: 6460897294680759689n, name: 'm1', isLearner: false },
+        id: 6460897294680759689n,
+        name: 'm1',
+        isLearner: false,
         peerUrls: ['http://127.0.0.1:43380'],
         clientUrls: ['http://127.0.0.1:43379'],
       });

@@ -43,8 +43,10 @@ function plainVarint(value: bigint): number[] {
 function plainEntry({ type, term, index, data }: Entry): number[] {
   return [
     ...(type === 0 ? [] : [0x08, ...plainVarint(BigInt(type))]),
-    ...[0x10, ...plainVarint(BigInt(term))],
-    ...[0x18, ...plainVarint(BigInt(index))],
+    0x10,
+    ...plainVarint(BigInt(term)),
+    0x18,
+    ...plainVarint(BigInt(index)),
     ...(data.length === 0 ? [] : [0x22, ...plainVarint(BigInt(data.length)), ...data]),
   ];
 }
@@ -52,9 +54,13 @@ function plainEntry({ type, term, index, data }: Entry): number[] {
 /** A record with its frame, as etcd writes it. */
 function plainRecord(type: number, crc: number, data: number[]): number[] {
   const record = [
-    ...[0x08, type],
-    ...[0x10, ...plainVarint(BigInt(crc))],
-    ...[0x1a, ...plainVarint(BigInt(data.length)), ...data],
+    0x08,
+    type,
+    0x10,
+    ...plainVarint(BigInt(crc)),
+    0x1a,
+    ...plainVarint(BigInt(data.length)),
+    ...data,
   ];
   const padding = (8 - (record.length % 8)) % 8;
   const frame = Buffer.alloc(8);

@@ -196,7 +196,10 @@ describe('memory', () => {
   it('refusing them for lack of memory does not end the connection', async (context) => {
     const limits = {
       maxPartialMessageBytes: 100_000,
-      ...{ resetBurst: 5, resetsPerSecond: 1, idleFrameBurst: 50, idleFramesPerSecond: 1 },
+      resetBurst: 5,
+      resetsPerSecond: 1,
+      idleFrameBurst: 50,
+      idleFramesPerSecond: 1,
     };
     const { client } = await open(context, { limits });
     const promise = message('').fill(0x10, 2, 3);

@@ -54,9 +54,23 @@ async function serve(context: TestContext, isTls: boolean): Promise<Endpoint | u
     certificate = join(directory, 'cert.pem');
     const key = join(directory, 'key.pem');
     await run(openssl, [
-      ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'],
-      ...['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1'],
-      ...['-days', '2', '-keyout', key, '-out', certificate],
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:prime256v1',
+      '-nodes',
+      '-subj',
+      '/CN=localhost',
+      '-addext',
+      'subjectAltName=DNS:localhost,IP:127.0.0.1',
+      '-days',
+      '2',
+      '-keyout',
+      key,
+      '-out',
+      certificate,
     ]);
     server = createTlsServer(
       { cert: readFileSync(certificate), key: readFileSync(key), ALPNProtocols: ['h2'] },
@@ -115,7 +129,15 @@ for (const isTls of [false, true]) {
       const endpoint = await serve(context, isTls);
       if (h2load === undefined || endpoint === undefined) return;
       const { stdout } = await run(h2load, [
-        ...['-n', '20000', '-c', '20', '-m', '10', '-d', endpoint.body, ...GRPC],
+        '-n',
+        '20000',
+        '-c',
+        '20',
+        '-m',
+        '10',
+        '-d',
+        endpoint.body,
+        ...GRPC,
         `${endpoint.url}/test.Echo/Echo`,
       ]);
       assert.match(stdout, /20000 succeeded, 0 failed, 0 errored, 0 timeout/);
@@ -127,7 +149,11 @@ for (const isTls of [false, true]) {
       const endpoint = await serve(context, isTls);
       if (nghttp === undefined || endpoint === undefined) return;
       const { stdout } = await run(nghttp, [
-        ...['-v', '-n', '-d', endpoint.body, ...GRPC],
+        '-v',
+        '-n',
+        '-d',
+        endpoint.body,
+        ...GRPC,
         `${endpoint.url}/test.Echo/Echo`,
       ]);
       assert.match(stdout, /grpc-status: 0/);
@@ -139,8 +165,21 @@ for (const isTls of [false, true]) {
       const endpoint = await serve(context, isTls);
       if (nghttp === undefined || endpoint === undefined) return;
       const { stdout } = await run(nghttp, [
-        ...['-v', '-n', '--header-table-size=0', '-w', '10', '-W', '20', '-b', '200', '-m', '5'],
-        ...['-d', endpoint.body, ...GRPC, `${endpoint.url}/test.Echo/Echo`],
+        '-v',
+        '-n',
+        '--header-table-size=0',
+        '-w',
+        '10',
+        '-W',
+        '20',
+        '-b',
+        '200',
+        '-m',
+        '5',
+        '-d',
+        endpoint.body,
+        ...GRPC,
+        `${endpoint.url}/test.Echo/Echo`,
       ]);
       assert.equal(stdout.match(/grpc-status: 0/g)?.length, 5);
       assert.doesNotMatch(stdout, /INVALID|_ERROR\(0x0[1-9a-d]/);
@@ -152,8 +191,16 @@ for (const isTls of [false, true]) {
       if (curl === undefined || endpoint === undefined) return;
       const tls = endpoint.certificate === undefined ? [] : ['--cacert', endpoint.certificate];
       const { stdout } = await run(curl, [
-        ...['-sS', '-i', '--http2-prior-knowledge', '--max-time', '20', ...tls, ...GRPC],
-        ...['--data-binary', `@${endpoint.body}`, `${endpoint.url}/test.Echo/Echo`],
+        '-sS',
+        '-i',
+        '--http2-prior-knowledge',
+        '--max-time',
+        '20',
+        ...tls,
+        ...GRPC,
+        '--data-binary',
+        `@${endpoint.body}`,
+        `${endpoint.url}/test.Echo/Echo`,
       ]);
       assert.match(stdout, /^HTTP\/2 200/);
       assert.match(stdout, /hello/);

@@ -7,8 +7,15 @@ import { CREDENTIALS_ADVICE, type S3Settings } from './settings.js';
 
 /** Codes of temporary errors, although their status is 400 or 403. */
 const PASSING_CODES: ReadonlySet<string> = new Set([
-  ...['RequestTimeout', 'RequestTimeTooSkewed', 'BadDigest', 'IncompleteBody', 'OperationAborted'],
-  ...['SlowDown', 'InternalError', 'Throttling', 'ThrottlingException'],
+  'RequestTimeout',
+  'RequestTimeTooSkewed',
+  'BadDigest',
+  'IncompleteBody',
+  'OperationAborted',
+  'SlowDown',
+  'InternalError',
+  'Throttling',
+  'ThrottlingException',
 ]);
 const EXPIRED_CODES: ReadonlySet<string> = new Set(['ExpiredToken', 'TokenRefreshRequired']);
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/;
