@@ -49,8 +49,6 @@ A row is chosen by its name, several by the beginning of theirs; without any, al
   --render            show results of earlier runs, given as files instead of rows; with --readme into the README
   --output <file>     where the results go as JSON (default: bench/results/<time>.json)
   --help              this text
-
-The charts go to bench/charts, those of quick runs beside their results.
 `;
 
 /** Reads the arguments. Throws with a message for people. */

@@ -1,7 +1,7 @@
 import type { BenchOptions } from './command-line.js';
 import type { Contender, ContenderName } from './contenders.js';
 import { type MeasureName, type Measures, medians } from './measures.js';
-import { type CurvePoint, type Row, RowBench, type RowSettings } from './rows/row.js';
+import { type Row, RowBench, type RowSettings } from './rows/row.js';
 import { TurnOrder } from './turn-order.js';
 
 export type RoundOptions = Pick<BenchOptions, 'rounds' | 'settings' | 'kvorumFlags'>;
@@ -10,7 +10,6 @@ export type RoundOptions = Pick<BenchOptions, 'rounds' | 'settings' | 'kvorumFla
 export interface RowResult {
   name: string;
   title: string;
-  curve?: CurvePoint;
   summary?: readonly MeasureName[];
   rounds: Record<ContenderName, Measures[]>;
   medians: Record<ContenderName, Measures>;
@@ -81,7 +80,6 @@ export async function compareRow(
   return {
     name: row.name,
     title: row.title,
-    ...(row.curve === undefined ? {} : { curve: row.curve }),
     ...(row.summary === undefined ? {} : { summary: row.summary }),
     rounds,
     medians: { etcd: medians(rounds.etcd), kvorum: medians(rounds.kvorum) },

@@ -2,7 +2,6 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { repositoryRoot } from '../test/support/repository.js';
 import { type Ceiling, measureCeilings } from './ceiling.js';
-import { writeCharts } from './chart/curves.js';
 import { watchChildren } from './children.js';
 import { compareInColumns } from './columns.js';
 import { type BenchOptions, readCommandLine, USAGE } from './command-line.js';
@@ -12,16 +11,13 @@ import { describeMachine } from './machine.js';
 import { profileCore } from './profile/core.js';
 import { profileRows } from './profile/profile-rows.js';
 import { writeIntoReadme } from './readme.js';
-import { type BenchReport, CHART_DIRECTORY, renderReport, renderSummary } from './report.js';
+import { type BenchReport, renderReport, renderSummary } from './report.js';
 import { SERVER_FLAGS } from './server.js';
 
 /** Enough to see what a generator reaches, however long the rows take. */
 const CEILING_MS = 4000;
 
 const progress = (text: string): void => console.error(text);
-
-/** The charts beside the README; those of quick runs go where their results go. */
-const CHARTS = join(repositoryRoot, 'bench', CHART_DIRECTORY);
 
 function listRows({ rows }: BenchOptions): void {
   const width = Math.max(...rows.map(({ name }) => name.length)) + 2;
@@ -34,20 +30,17 @@ interface KeptReport {
   report: BenchReport;
 }
 
-/** Prints the tables, draws the charts, and puts both into the README if that is asked for. */
+/** Prints the tables, and puts them into the README if that is asked for. */
 function show(kept: readonly KeptReport[], intoReadme: boolean): void {
   if (intoReadme && kept.some(({ report }) => report.quick)) {
     throw new Error('quick runs do not go into the README');
   }
   const markdown = kept.map(({ report }) => renderReport(report)).join('\n');
   console.log(markdown);
-  const charts = kept.flatMap(({ path, report }) =>
-    writeCharts(report, report.quick ? dirname(path) : CHARTS),
-  );
   const readme = intoReadme
     ? [writeIntoReadme(kept.map(({ report }) => renderSummary(report)).join('\n'))]
     : [];
-  for (const written of [...charts, ...readme]) progress(`written to ${written}`);
+  for (const written of readme) progress(`written to ${written}`);
 }
 
 function readReport(path: string): KeptReport {

@@ -1,5 +1,4 @@
 import type { Ceiling } from './ceiling.js';
-import { renderCurves } from './chart/curves.js';
 import type { RowResult } from './compare.js';
 import { formatNumber, formatRatio } from './format.js';
 import type { Machine } from './machine.js';
@@ -20,9 +19,6 @@ export interface BenchReport {
   ceilings: Ceiling[];
   rows: RowResult[];
 }
-
-/** Where the charts lie, seen from the report. */
-export const CHART_DIRECTORY = 'charts';
 
 /** The columns of the short table, kvorum ÷ etcd. */
 const RATIO_COLUMNS: readonly { title: string; names: readonly MeasureName[] }[] = [
@@ -50,7 +46,6 @@ export function renderReport(report: BenchReport): string {
     ...renderCeilings(report.ceilings),
     ...(report.titles.etcd === undefined ? [] : renderRatios(report)),
     ...renderMeasures(report, () => MEASURE_NAMES),
-    ...renderCurves(report, CHART_DIRECTORY),
     ...renderFailures(report),
   ].join('\n');
 }
@@ -58,11 +53,9 @@ export function renderReport(report: BenchReport): string {
 /** One table of the main measures, for the README. */
 export function renderSummary(report: BenchReport): string {
   const names = MEASURE_NAMES.filter((name) => !DETAILS.includes(name));
-  const curves = renderCurves(report, CHART_DIRECTORY);
   return [
     ...renderHead(report),
     ...renderMeasures(report, (row) => row.summary ?? names),
-    ...curves,
     ...renderFailures(report),
   ].join('\n');
 }
@@ -93,14 +86,10 @@ function renderCeilings(ceilings: readonly Ceiling[]): string[] {
   ];
 }
 
-/** Rows of curves have tables of their own. */
-const ownRows = ({ rows }: BenchReport): RowResult[] =>
-  rows.filter(({ curve }) => curve === undefined);
-
 /** Only what was measured of both, by a measure that has a column. */
 function renderRatios(report: BenchReport): string[] {
   const { titles } = report;
-  const rows = ownRows(report).filter((row) =>
+  const rows = report.rows.filter((row) =>
     RATIO_COLUMNS.some(({ names }) => names.some((name) => ratioOf(row, name) !== undefined)),
   );
   if (rows.length === 0) return [];
@@ -130,7 +119,7 @@ function renderMeasures(
   wanted: (row: RowResult) => readonly MeasureName[],
 ): string[] {
   const { titles } = report;
-  const rows = ownRows(report);
+  const rows = report.rows;
   if (rows.length === 0) return [];
   const lines = [
     `| row | measure | ${titles.etcd ?? 'etcd'} | kvorum | kvorum ÷ etcd |`,

@@ -14,7 +14,6 @@ interface Party {
 
 /**
  * Gives the machine to one party at a time: A B C C B A A B C … A turn waits for its party, however long that takes.
- * Unlike `load/rota.ts`, it needs all parties in one process, and its turns may have any length.
  */
 export class TurnOrder {
   readonly #parties = new Set<Party>();

@@ -1,18 +1,14 @@
-import { beginningOfTurnMs, type Rota } from './rota.js';
-
 /** When the streams of a load make their calls; without any of these, each as soon as its last one is answered. */
 export interface Pacing {
   /** Each stream waits so long after an answer. */
   pauseMs?: number;
   /** Each stream has a call due every so often. One that is behind catches up, one call at a time. */
   intervalMs?: number;
-  /** Calls begin only in the turns of this party. */
-  rota?: Rota | undefined;
 }
 
 /** Whether the streams of such a load ever wait. */
-export function isPaced({ pauseMs = 0, intervalMs = 0, rota }: Pacing): boolean {
-  return pauseMs > 0 || intervalMs > 0 || rota !== undefined;
+export function isPaced({ pauseMs = 0, intervalMs = 0 }: Pacing): boolean {
+  return pauseMs > 0 || intervalMs > 0;
 }
 
 /** The timetable of one stream. */
@@ -30,13 +26,9 @@ export class Pace {
 
   /** How long the stream waits before its next call; `nowMs` is the wall clock's. */
   nextWaitMs(nowMs: number): number {
-    const { pauseMs = 0, intervalMs, rota } = this.pacing;
+    const { pauseMs = 0, intervalMs } = this.pacing;
     if (this.dueMs === undefined) this.dueMs = nowMs + this.offsetMs;
     else this.dueMs = intervalMs === undefined ? nowMs + pauseMs : this.dueMs + intervalMs;
-    if (rota !== undefined) {
-      const turnMs = beginningOfTurnMs(rota, Math.max(this.dueMs, nowMs));
-      this.dueMs = Math.max(this.dueMs, turnMs + this.offsetMs);
-    }
     return Math.max(0, this.dueMs - nowMs);
   }
 }

@@ -1,7 +1,6 @@
 import { API_SERVER_ROWS } from './api-server.js';
 import { CLUSTER_ROWS } from './cluster.js';
 import { COMPACTION_ROWS } from './compaction.js';
-import { CONNECTION_ROWS } from './connections.js';
 import { EVENT_LOOP_ROWS } from './event-loop.js';
 import { IDLE_ROWS } from './idle.js';
 import { LARGE_CLUSTER_ROWS } from './large-cluster.js';
@@ -28,7 +27,6 @@ import { WATCHER_ROWS } from './watchers.js';
 export const ROWS: readonly Row[] = [
   ...RANGE_ROWS,
   ...PUT_ROWS,
-  ...CONNECTION_ROWS,
   ...TXN_ROWS,
   ...TLS_ROWS,
   ...USER_ROWS,

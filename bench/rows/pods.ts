@@ -3,7 +3,6 @@ import { setTimeout } from 'node:timers/promises';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { callOnce } from '../call.js';
 import { benchDirectory, remoteDirectory } from '../directories.js';
-import { beginningOfTurnMs, REST_MS, TURN_MS } from '../load/rota.js';
 import { revisionOf } from './history.js';
 import { measuresOf, type Row, type RowBench } from './row.js';
 
@@ -47,7 +46,6 @@ async function repeat(
       {
         kind: 'unary',
         givesWay: true,
-        rota: bench.settings.rota,
         ...{ connections, streams: 1, limit: { requests } },
         workload: { kind: 'fixed', path, bodies, minResponseBytes: 1 },
       },
@@ -136,32 +134,15 @@ const SHAPES: readonly PodsShape[] = [
 
 const until = (momentMs: number): Promise<void> => setTimeout(Math.max(0, momentMs - Date.now()));
 
-/**
- * Stops the server while it is the turn of others, so that its merges and backups cost its own time. It wakes with
- * its writers, not before them: they are to meet what has become due meanwhile.
- */
-async function stopBetweenTurns(bench: RowBench, isOver: () => boolean): Promise<void> {
-  const { rota } = bench.settings;
-  while (rota !== undefined) {
-    await until(beginningOfTurnMs(rota, Date.now()) + TURN_MS + REST_MS);
-    if (isOver()) return;
-    process.kill(bench.server.pid, 'SIGSTOP');
-    await until(beginningOfTurnMs(rota, Date.now()));
-    process.kill(bench.server.pid, 'SIGCONT');
-  }
-}
-
 /** Compacts what is older than a part of the measured time, as an API server does. */
 async function compactRegularly(bench: RowBench, isOver: () => boolean): Promise<void> {
-  const { warmupMs, durationMs, rota } = bench.settings;
+  const { warmupMs, durationMs } = bench.settings;
   const beganMs = Date.now();
   const periodMs = (warmupMs + durationMs) / PERIODS;
   let revision = await revisionOf(bench);
   let compacted = 0;
   for (let elapsed = 1; elapsed < PERIODS && !isOver(); elapsed++) {
     await until(beganMs + elapsed * periodMs);
-    // Early in a turn, so that the calls are answered in it.
-    if (rota !== undefined) await until(beginningOfTurnMs(rota, Date.now() + TURN_MS));
     // An API server keeps the last period's history; the past is what one of the rows watches. In a short run,
     // nothing may have been written since the last time.
     if (revision > compacted) {
@@ -189,19 +170,17 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
         company === watchesThePast ? undefined : compactRegularly(bench, isOver),
         company?.(bench, isOver),
       ]);
-      let isAlone = false;
-      const stops = stopBetweenTurns(bench, () => isAlone);
-      const { warmupMs, durationMs, rota } = bench.settings;
+      const { warmupMs, durationMs } = bench.settings;
       const result = await bench.load({
         kind: 'unary',
-        ...{ connections: WRITERS, streams: 1, intervalMs: INTERVAL_MS, rota },
+        connections: WRITERS,
+        streams: 1,
+        intervalMs: INTERVAL_MS,
         workload: { kind: 'put', prefix: PREFIX, keys: PODS, valueBytes: POD_BYTES },
         limit: { warmupMs, durationMs },
       });
       isDone = true;
       const [, greedyServed] = await others;
-      isAlone = true;
-      await stops;
       return {
         ...measuresOf(result),
         maxUs: result.maxUs,

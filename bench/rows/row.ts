@@ -11,21 +11,11 @@ import type {
   JobBase,
   JobResult,
 } from '../load/jobs.js';
-import type { Rota } from '../load/rota.js';
 import { type BackgroundJob, runJob, startBackgroundJob } from '../load/run-job.js';
 import type { MeasureName, Measures } from '../measures.js';
 import { BenchServer, type ServerOptions } from '../server.js';
 import { startTlsCluster } from '../tls-cluster.js';
 import type { Seat } from '../turn-order.js';
-
-/** Where a row stands on a curve of its kind. */
-export interface CurvePoint {
-  /** By which the rows of a curve know each other; names its chart. */
-  readonly name: string;
-  readonly title: string;
-  readonly xTitle: string;
-  readonly x: number;
-}
 
 /** One line of the table: a scenario that runs on one server at a time. */
 export interface Row {
@@ -44,8 +34,6 @@ export interface Row {
   readonly summary?: readonly MeasureName[];
   /** It is measured on this server alone. */
   readonly only?: ContenderName;
-  /** The row is a point of a chart rather than a line of the table. */
-  readonly curve?: CurvePoint;
   /** Runs once on a fresh server, which `bench` starts. */
   run(bench: RowBench): Promise<Measures>;
 }
@@ -55,18 +43,13 @@ export interface RowSettings {
   readonly quick: boolean;
   readonly durationMs: number;
   readonly warmupMs: number;
-  /** The row shares the machine with others; only those of `pods` can. */
-  readonly rota?: Rota;
-  /** The same for a row that takes turns by itself. */
+  /** For a row that takes turns with the other servers. */
   readonly seat?: Seat;
 }
 
 const JOB_TIMEOUT_MARGIN_MS = 120_000;
 /** Filling a store takes its time, in proportion to what is put. */
 const JOB_TIMEOUT_PER_REQUEST_MS = 1;
-
-/** A call that is under way when its server is stopped for the turns of others may time out. */
-const MAX_STOPPED_CALLS = 10;
 
 /** Those with one result that run to their end. */
 type PlainJob = Exclude<Job, AroundCallJob | FanOutJob>;
@@ -224,10 +207,7 @@ export class RowBench {
   /** A number that was reached with failures would mean nothing. */
   private checked(result: JobResult): JobResult {
     if (result.failures > 0) {
-      const failed = `${result.failures} calls failed beside ${result.count} good ones`;
-      const isExcused = this.settings.rota !== undefined && result.failures <= MAX_STOPPED_CALLS;
-      if (!isExcused) throw new Error(failed);
-      console.error(`${this.contender.title}: ${failed}`);
+      throw new Error(`${result.failures} calls failed beside ${result.count} good ones`);
     }
     this.lastResult = result;
     return result;
