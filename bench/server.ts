@@ -37,8 +37,6 @@ export interface ServerOptions {
   mutualTls?: boolean;
   /** It answers no linearizable read. */
   isLearner?: boolean;
-  /** Its data is somewhere below this directory, instead of below TMPDIR. */
-  parentDirectory?: string;
 }
 
 /** What the start of a server took. */
@@ -64,7 +62,7 @@ export class BenchServer {
     this.contender = contender;
     this.clientPort = clientPort;
     this.peerPort = peerPort;
-    this.directory = benchDirectory(options.parentDirectory);
+    this.directory = benchDirectory();
     this.options = options;
   }
 

@@ -117,13 +117,7 @@ function summarize(periods: readonly Period[], rest: Cost): Measures {
   };
 }
 
-/** `aroundUpdates` must call its argument, which runs the periods. */
-export async function longLife(
-  bench: RowBench,
-  pods: number,
-  periodCount: number,
-  aroundUpdates = (run: () => Promise<void>) => run(),
-): Promise<Measures> {
+async function longLife(bench: RowBench, pods: number, periodCount: number): Promise<Measures> {
   const meter = await CostMeter.start(await bench.startServer());
   const fill: Measures = {};
   const afterFill = async (): Promise<void> => {
@@ -134,10 +128,7 @@ export async function longLife(
   };
   const load = largeClusterLoad(bench, podsOf(bench.size(pods, 600)));
   return ControlPlane.run({ ...load, afterFill, retryForMs: RETRY_FOR_MS }, async (plane) => {
-    let periods: Period[] = [];
-    await aroundUpdates(async () => {
-      periods = await runPeriods(bench, plane, meter, bench.size(periodCount, 2));
-    });
+    const periods = await runPeriods(bench, plane, meter, bench.size(periodCount, 2));
     await plane.stopUpdates();
     const rest = await meter.lapUntilIdle();
     report('until idle', rest);

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NS_PER_US = 1000, NS_PER_SECOND = 1000000000, BLOCK_BYTES = 4096 };
+enum { NS_PER_US = 1000, NS_PER_SECOND = 1000000000 };
 
 static int64_t now_ns(void) {
   struct timespec now;

@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NativeProgram, runTool } from './native-program.js';
-import type { QueueTrace } from './queue-trace.js';
 import type { DiskKind } from './surroundings.js';
 
 /** Only what was written takes memory. */
@@ -12,11 +11,9 @@ const IMAGE_SIZE = '8G';
 export class SlowDisk {
   readonly directory: string;
   readonly #program: NativeProgram;
-  readonly #tracePath: string;
   #settings = [0, 0, 0];
 
-  private constructor(directory: string, program: NativeProgram, tracePath: string) {
-    this.#tracePath = tracePath;
+  private constructor(directory: string, program: NativeProgram) {
     this.directory = directory;
     this.#program = program;
   }
@@ -29,13 +26,12 @@ export class SlowDisk {
     mkdirSync(directory);
     // Lazy initialization would write during the measurement.
     runTool('mkfs.ext4', '-q', '-E', 'lazy_itable_init=0,lazy_journal_init=0', image, IMAGE_SIZE);
-    const tracePath = join(root, 'trace');
-    const program = await NativeProgram.start('slow-disk', [image, fuse, tracePath], 'fuse3');
+    const program = await NativeProgram.start('slow-disk', [image, fuse], 'fuse3');
     // A loop device that `mount` has set up goes with its mount.
     runTool('mount', '-t', 'ext4', '-o', 'loop', join(fuse, 'disk'), directory);
     // Otherwise it does one I/O at a time, and caches reads.
     runTool('losetup', '--direct-io=on', runTool('findmnt', '-no', 'SOURCE', directory));
-    return new SlowDisk(directory, program, tracePath);
+    return new SlowDisk(directory, program);
   }
 
   imitate({ syncMs, ioMs, megabytesPerSecond }: Omit<DiskKind, 'title'>): void {
@@ -45,27 +41,10 @@ export class SlowDisk {
 
   /** No read, write or flush ends until {@link resume}. */
   hang(): void {
-    this.#program.set(...this.#settings, 0, 1);
+    this.#program.set(...this.#settings, 1);
   }
 
   resume(): void {
-    this.#program.set(...this.#settings, 0, 0);
-  }
-
-  /** Records the queue and the places of the files while `work` runs. Once for each disk. */
-  async trace(work: () => Promise<void>): Promise<QueueTrace> {
-    const extentsPath = `${this.#tracePath}-extents`;
-    const extents = await NativeProgram.start('file-extents', [this.directory, extentsPath]);
-    this.#program.set(...this.#settings, 1);
-    try {
-      await work();
-    } finally {
-      this.#program.set(...this.#settings, 0);
-      extents.set(1);
-    }
-    return {
-      transfers: readFileSync(this.#tracePath, 'utf8'),
-      extents: readFileSync(extentsPath, 'utf8'),
-    };
+    this.#program.set(...this.#settings, 0);
   }
 }

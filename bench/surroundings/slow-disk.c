@@ -1,4 +1,4 @@
-// slow-disk SETTINGS IMAGE MOUNTPOINT TRACE: shows IMAGE as MOUNTPOINT/disk, slowly, for a loop device.
+// slow-disk SETTINGS IMAGE MOUNTPOINT: shows IMAGE as MOUNTPOINT/disk, slowly, for a loop device.
 // A preloaded library would be unfair: Go makes its own system calls, and O_DSYNC needs no fsync.
 #include "device.h"
 
@@ -11,9 +11,9 @@
 
 // 0 switches each of them off.
 static const volatile struct settings {
-  int32_t sync_us, io_us, megabytes_per_second, is_traced, is_hung;
+  int32_t sync_us, io_us, megabytes_per_second, is_hung;
 } *settings;
-static int image, trace;
+static int image;
 
 static void sleep_until(int64_t due_ns) {
   struct timespec due = timespec_of(due_ns);
@@ -26,30 +26,16 @@ static void end_operation(int64_t end_ns) {
 }
 
 // When a transfer that begins now ends. All share the bandwidth, but their latencies overlap.
-// queue-trace.ts reads the trace, which has the order of the queue.
-static int64_t schedule_transfer(char operation, off_t offset, size_t size_bytes, size_t zero_bytes) {
+static int64_t schedule_transfer(size_t size_bytes) {
   static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
   static int64_t busy_until_ns;
   int64_t start_ns = now_ns(), bytes_per_us = settings->megabytes_per_second;
   pthread_mutex_lock(&lock);
   if (busy_until_ns < start_ns) busy_until_ns = start_ns;
-  int64_t served_from_ns = busy_until_ns;
   if (bytes_per_us > 0) busy_until_ns += size_bytes * NS_PER_US / bytes_per_us;
   int64_t end_ns = busy_until_ns + (int64_t)settings->io_us * NS_PER_US;
-  if (settings->is_traced) {
-    dprintf(trace, "%c %jd %jd %jd %jd %zu %zu\n", operation, (intmax_t)start_ns,
-            (intmax_t)served_from_ns, (intmax_t)busy_until_ns, (intmax_t)offset, size_bytes, zero_bytes);
-  }
   pthread_mutex_unlock(&lock);
   return end_ns;
-}
-
-// Counts only whole blocks.
-static size_t trailing_zero_bytes(const char *bytes, size_t size_bytes) {
-  static const char zeros[BLOCK_BYTES];
-  size_t end = size_bytes;
-  while (end >= BLOCK_BYTES && memcmp(bytes + end - BLOCK_BYTES, zeros, BLOCK_BYTES) == 0) end -= BLOCK_BYTES;
-  return size_bytes - end;
 }
 
 static int end_transfer(int64_t end_ns, ssize_t result) {
@@ -60,13 +46,13 @@ static int end_transfer(int64_t end_ns, ssize_t result) {
 
 static int on_read(const char *path, char *to, size_t size_bytes, off_t offset,
                    struct fuse_file_info *file) {
-  int64_t end_ns = schedule_transfer('R', offset, size_bytes, 0);
+  int64_t end_ns = schedule_transfer(size_bytes);
   return end_transfer(end_ns, pread(image, to, size_bytes, offset));
 }
 
 static int on_write(const char *path, const char *from, size_t size_bytes, off_t offset,
                     struct fuse_file_info *file) {
-  int64_t end_ns = schedule_transfer('W', offset, size_bytes, trailing_zero_bytes(from, size_bytes));
+  int64_t end_ns = schedule_transfer(size_bytes);
   return end_transfer(end_ns, pwrite(image, from, size_bytes, offset));
 }
 
@@ -88,12 +74,10 @@ static void *on_init(struct fuse_conn_info *connection, struct fuse_config *conf
 }
 
 int main(int argc, char **argv) {
-  if (argc != 5) errx(2, "usage: slow-disk SETTINGS IMAGE MOUNTPOINT TRACE");
+  if (argc != 4) errx(2, "usage: slow-disk SETTINGS IMAGE MOUNTPOINT");
   settings = map_settings(argv[1], sizeof *settings);
   image = open(argv[2], O_RDWR);
   if (image < 0) err(1, "%s", argv[2]);
-  trace = creat(argv[4], 0600);
-  if (trace < 0) err(1, "%s", argv[4]);
 
   struct fuse_operations operations = {
       .init = on_init, .getattr = on_getattr, .read = on_read, .write = on_write, .fsync = on_fsync};

@@ -63,15 +63,6 @@ test('a quick run checks its surroundings, and no row beats the round trip', {
   }
 });
 
-test('long-life finds the WAL and the journal in the trace of the disk', { skip }, async () => {
-  const args = [join(PROGRAMS, 'long-life.js'), '--quick', '--alone'];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  for (const kind of ['WAL', 'journal and inodes']) {
-    const megabytes = new RegExp(`${kind}, MB \\| (\\S+)`).exec(stdout)?.[1];
-    assert.ok(Number(megabytes) > 0, stdout);
-  }
-});
-
 test('an interrupted run leaves no process, loop device or file', { skip }, async (context) => {
   const directory = directoryOf(context);
   const run = spawn(process.execPath, [...QUICK_RUN, '--seconds=600', 'put-leader-sync'], {
