@@ -1,5 +1,5 @@
 // Checks the import rule of docs/architecture.md: a module (a directory of src/) imports only from the
-// modules listed for it here, which all lie below it; and no import cycle exists between files.
+// modules listed for it here, which all lie below it; and no import cycle exists between files, there or in bench/.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 
@@ -131,6 +131,13 @@ const rankOf = (file) => ORDERS[moduleOf(file)].split(/\s+/).indexOf(partOf(file
 const IMPORT =
   /^\s*(?:import|export)\b[^;'"]*?from\s+['"](\.[^'"]+)['"]|\bimport\(\s*['"](\.[^'"]+)['"]\s*\)/gm;
 
+function importsOf(file) {
+  const targets = [...readFileSync(file, 'utf8').matchAll(IMPORT)].map((match) =>
+    resolve(dirname(file), match[1] ?? match[2]).replace(/\.js$/, '.ts'),
+  );
+  return new Set(targets.filter((target) => existsSync(target)));
+}
+
 for (const file of typescriptFiles(source)) {
   const module = moduleOf(file);
   const allowed = MODULES[module];
@@ -142,11 +149,8 @@ for (const file of typescriptFiles(source)) {
     problems.push(`${relative(root, file)}: ${module}/${partOf(file)} is not in ORDERS`);
     continue;
   }
-  const targets = new Set();
-  for (const match of readFileSync(file, 'utf8').matchAll(IMPORT)) {
-    const target = resolve(dirname(file), match[1] ?? match[2]).replace(/\.js$/, '.ts');
-    if (!existsSync(target)) continue;
-    targets.add(target);
+  const targets = importsOf(file);
+  for (const target of targets) {
     const targetModule = moduleOf(target);
     if (targetModule !== module && !allowed.includes(targetModule)) {
       problems.push(`${relative(root, file)}: ${module} may not import from ${targetModule}`);
@@ -158,6 +162,8 @@ for (const file of typescriptFiles(source)) {
   }
   graph.set(file, targets);
 }
+
+for (const file of typescriptFiles(join(root, 'bench'))) graph.set(file, importsOf(file));
 
 // Depth-first search; a file met again on the current path closes a cycle.
 const state = new Map();
