@@ -9,8 +9,9 @@ import { resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { KV } from '../src/proto/generated/etcdserverpb.js';
+import { CleanupList } from '../test/support/cleanup.js';
 import { programAt } from '../test/support/programs.js';
-import { ApiServer } from './api-server.js';
+import { startTimedApiServer, type TimedApiServer } from './api-server.js';
 import { callMethod } from './call.js';
 import { watchChildren } from './children.js';
 import { LoadConnection } from './load/connection.js';
@@ -48,10 +49,10 @@ type Figures = Record<keyof typeof FIGURES, number>;
 class Party {
   readonly rounds = new Map<Load, Figures[]>(LOADS.map((load) => [load, []]));
   readonly #server: BenchServer;
-  readonly #api: ApiServer;
+  readonly #api: TimedApiServer;
   readonly #writer: LoadConnection;
 
-  private constructor(server: BenchServer, api: ApiServer, writer: LoadConnection) {
+  private constructor(server: BenchServer, api: TimedApiServer, writer: LoadConnection) {
     this.#server = server;
     this.#api = api;
     this.#writer = writer;
@@ -63,7 +64,7 @@ class Party {
       { name: 'etcd', title: directory, program },
       { flags: ['--watch-progress-notify-interval=5s'] },
     );
-    const api = await ApiServer.start(server.clientPort);
+    const api = await startTimedApiServer(cleanup, server.clientPort);
     for (let at = 0; at < OBJECTS; at++)
       await api.call('POST', PATH, { metadata: { name: `map${at}` }, data: { is: 'quiet' } });
     const party = new Party(server, api, await LoadConnection.open(server.clientPort));
@@ -80,9 +81,8 @@ class Party {
   }
 
   async remove(): Promise<void> {
-    this.#signal('SIGCONT');
+    process.kill(this.#server.pid, 'SIGCONT');
     this.#writer.close();
-    await this.#api.kill();
     await this.#server.remove();
   }
 
@@ -142,6 +142,7 @@ const rounds = Number(values.rounds);
 if (positionals.length === 0 || !(rounds >= 1))
   throw new Error('usage: consistent-lists.js [--rounds <n>] <directory with an etcd> ...');
 watchChildren();
+const cleanup = new CleanupList();
 const parties: Party[] = [];
 try {
   for (const directory of positionals) parties.push(await Party.start(directory));
@@ -151,5 +152,6 @@ try {
   }
   printTable(positionals, parties);
 } finally {
+  await cleanup.run();
   for (const party of parties) await party.remove();
 }

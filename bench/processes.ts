@@ -41,6 +41,16 @@ export function machineCpuSeconds(): number {
   return ticks.reduce<number>((sum, value) => sum + (value ?? 0), 0) / TICKS_PER_SECOND;
 }
 
+/** @throws unless a child of this process was started with that argument. */
+export function findChildPid(argument: string): number {
+  const children = readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').match(/\d+/g);
+  const pid = children?.find((child) =>
+    readFileSync(`/proc/${child}/cmdline`, 'utf8').split('\0').includes(argument),
+  );
+  if (pid === undefined) throw new Error(`no child process has the argument ${argument}`);
+  return Number(pid);
+}
+
 /** Makes the peak of a process start again from what it holds now. */
 export function resetPeakMemory(pid: number): void {
   writeFileSync(`/proc/${pid}/clear_refs`, '5');

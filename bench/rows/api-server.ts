@@ -1,4 +1,5 @@
-import { ApiServer } from '../api-server.js';
+import { CleanupList } from '../../test/support/cleanup.js';
+import { startTimedApiServer, type TimedApiServer } from '../api-server.js';
 import { Histogram } from '../load/histogram.js';
 import type { Measures } from '../measures.js';
 import { MeasuringWindow } from '../window.js';
@@ -12,7 +13,7 @@ const PAGE = 100;
 
 /** The life of the objects of one namespace, one call after the other. */
 async function useNamespace(
-  api: Pick<ApiServer, 'call'>,
+  api: Pick<TimedApiServer, 'call'>,
   name: string,
   objects: number,
 ): Promise<void> {
@@ -33,9 +34,13 @@ async function useNamespace(
 }
 
 /** All clients at once; resolves to the p99 of their calls. */
-async function useNamespaces(api: ApiServer, prefix: string, objects: number): Promise<number> {
+async function useNamespaces(
+  api: TimedApiServer,
+  prefix: string,
+  objects: number,
+): Promise<number> {
   const latencies = new Histogram();
-  const call: ApiServer['call'] = async (...parameters) => {
+  const call: TimedApiServer['call'] = async (...parameters) => {
     const beganMs = performance.now();
     const answer = await api.call(...parameters);
     latencies.add((performance.now() - beganMs) * 1000);
@@ -54,8 +59,9 @@ async function run(bench: RowBench, isWarm: boolean): Promise<Measures> {
     beganMs: performance.now(),
   });
   const fromStart = isWarm ? undefined : open();
-  const api = await ApiServer.start(server.clientPort);
+  const cleanup = new CleanupList();
   try {
+    const api = await startTimedApiServer(cleanup, server.clientPort);
     if (isWarm) await useNamespaces(api, 'warm-up', objects);
     const { window, beganMs } = fromStart ?? open();
     const p99Us = await useNamespaces(api, 'bench', objects);
@@ -63,7 +69,7 @@ async function run(bench: RowBench, isWarm: boolean): Promise<Measures> {
     const { cpuSeconds } = window.close();
     return { cpuSeconds, wallSeconds, p99Us, ...server.memory };
   } finally {
-    await api.kill();
+    await cleanup.run();
   }
 }
 
