@@ -1,7 +1,7 @@
 import { Cluster } from '../test/cluster/support/cluster.js';
 import type { ClusterMember } from '../test/cluster/support/cluster-member.js';
 import { CleanupList } from '../test/support/cleanup.js';
-import { etcdVersion } from '../test/support/programs.js';
+import { etcdVersion, type Program } from '../test/support/programs.js';
 import type { Contender } from './contenders.js';
 import { memoryOf } from './processes.js';
 import { SERVER_FLAGS } from './server.js';
@@ -18,6 +18,11 @@ process.once('exit', () => {
     for (const { pid } of members) if (pid !== undefined) process.kill(pid, 'SIGKILL');
   }
 });
+
+/** `Cluster` preloads the tests' faulty disk into a program that it knows to be Node.js. That would be measured too. */
+export function withoutTestDisk({ command, leadingArguments, label }: Program): Program {
+  return { command: 'env', leadingArguments: [command, ...leadingArguments], label };
+}
 
 /** What a load is put on: one member, and whose CPU time counts beside it. */
 export interface LoadTarget {
@@ -38,7 +43,7 @@ export class BenchCluster {
 
   static async start(contender: Contender, flags: readonly string[]): Promise<BenchCluster> {
     const cleanup = new CleanupList();
-    const { program } = contender;
+    const program = withoutTestDisk(contender.program);
     // etcd 3.4 neither writes these lines nor knows the flags.
     const quiet = etcdVersion(program).startsWith('3.4.') ? [] : QUIET_FLAGS;
     const options = { size: 3, program, flags: [...FLAGS, ...quiet, ...flags] };

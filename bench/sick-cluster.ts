@@ -8,6 +8,7 @@ import { Container } from '../test/soak/container.js';
 import { type Cleanup, CleanupList } from '../test/support/cleanup.js';
 import { removeDirectory } from '../test/support/directories.js';
 import { type Program, programAt } from '../test/support/programs.js';
+import { withoutTestDisk } from './cluster.js';
 import type { Call } from './full-disk-clients.js';
 import { countAppliedTwice, read, SteadyClient, write } from './steady-client.js';
 import { SlowDisk } from './surroundings/disk.js';
@@ -95,9 +96,7 @@ async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cl
 }
 
 function programOf(cleanup: Cleanup, { directory, limitBytes }: SceneOptions): Program {
-  const { command, leadingArguments, label } = programAt(resolve(directory, 'etcd'));
-  // `Cluster` would preload its own faulty disk into a program that it knows to be Node.js.
-  const program = { command: 'env', leadingArguments: [command, ...leadingArguments], label };
+  const program = withoutTestDisk(programAt(resolve(directory, 'etcd')));
   if (limitBytes === undefined) return program;
   const container = new Container(randomUUID(), limitBytes);
   cleanup.after(() => container.remove());
