@@ -5,19 +5,21 @@
  *
  *   npm run build && node dist/bench/against.js <the other build's bin/etcd> [--rounds <n>] [--seconds <n>] <row> ...
  *
- * It prints this build ÷ the other one. Latencies would include the stops, so they are left out.
+ * Only the ratios mean something: rates are halved, and latencies would include the stops, so they are left out.
  */
 import { type ChildProcess, fork } from 'node:child_process';
-import { programAt, serverUnderTest } from '../test/support/programs.js';
 import { watchChildren } from './children.js';
-import { readCommandLine } from './command-line.js';
-import { runOnce } from './compare.js';
-import { formatFineRatio } from './format.js';
-import { MEASURES, type MeasureName, type Measures, median } from './measures.js';
+import { type Contender, kvorumContender, otherBuild } from './contenders.js';
+import { readCommandLine } from './loopback.js';
+import type { MeasureName, Measures } from './measures.js';
+import { failuresOf, type RowResult } from './results.js';
+import { runRounds } from './rounds.js';
+import { runOnce } from './rows/run-row.js';
+import { ratioWithRange, renderTable } from './table.js';
 
 /** Short beside the changes of the machine's speed, long beside the time that caches take to fill. */
 const TURN_MS = 60;
-const THIS_BUILD = 'this';
+const THIS_BUILD = 'kvorum';
 const COMPARED: readonly MeasureName[] = [
   'requestsPerSecond',
   'eventsPerSecond',
@@ -29,9 +31,9 @@ const COMPARED: readonly MeasureName[] = [
 ];
 
 /** Signals a child and all that it has started. */
-function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals): void {
+function signalGroup(child: ChildProcess | undefined, signal: NodeJS.Signals): void {
   try {
-    if (pid !== undefined) process.kill(-pid, signal);
+    if (child?.pid !== undefined) process.kill(-child.pid, signal);
   } catch {
     // They have all ended.
   }
@@ -44,69 +46,68 @@ function measuresFrom(child: ChildProcess): Promise<Measures> {
   });
 }
 
-/** One round of a row on each of the builds, which take turns. */
-async function runInTurns(builds: readonly string[], args: readonly string[]): Promise<Measures[]> {
-  const children = builds.map((build) =>
-    fork(import.meta.filename, [build, ...args], { detached: true }),
-  );
-  const endAll = (): void => {
-    for (const child of children) {
-      signalGroup(child, 'SIGCONT');
-      signalGroup(child, 'SIGTERM');
-    }
-  };
-  process.once('exit', endAll);
-  let turn = 0;
-  const turns = setInterval(() => {
-    const next = children[turn++ % children.length];
-    for (const child of children) if (child !== next) signalGroup(child, 'SIGSTOP');
-    if (next !== undefined) signalGroup(next, 'SIGCONT');
-  }, TURN_MS);
-  try {
-    return await Promise.all(children.map(measuresFrom));
-  } finally {
-    clearInterval(turns);
-    process.off('exit', endAll);
-    endAll();
-  }
+/** The child that measures each build at present. */
+const children = new Map<string, ChildProcess>();
+
+function end(child: ChildProcess | undefined): void {
+  signalGroup(child, 'SIGCONT');
+  signalGroup(child, 'SIGTERM');
 }
 
-/** Of each measure the median of the rounds' ratios, and all of them. */
-function describe(rounds: readonly Measures[][]): string {
-  return COMPARED.flatMap((name) => {
-    const ratios = rounds.map(([other, own]) => Number(own?.[name]) / Number(other?.[name]));
-    if (ratios.some(Number.isNaN)) return [];
-    const all = ratios.map((ratio) => ratio.toFixed(2)).join(' ');
-    return [`${MEASURES[name].title} ${formatFineRatio(median(ratios))} (${all})`];
-  }).join('; ');
+/** From now on, one build runs at a time. A build keeps its turns when it has finished, or the other would gain. */
+function takeTurns(builds: readonly string[]): void {
+  let turn = 0;
+  setInterval(() => {
+    const next = builds[turn++ % builds.length] ?? '';
+    for (const [build, child] of children) if (build !== next) signalGroup(child, 'SIGSTOP');
+    signalGroup(children.get(next), 'SIGCONT');
+  }, TURN_MS).unref();
+  process.once('exit', () => children.forEach(end));
+}
+
+async function measureInChild(build: string, args: readonly string[]): Promise<Measures> {
+  const child = fork(import.meta.filename, [build, ...args], { detached: true });
+  children.set(build, child);
+  return measuresFrom(child).finally(() => {
+    children.delete(build);
+    end(child);
+  });
 }
 
 async function compare(other: string, args: readonly string[]): Promise<void> {
-  const { rows, rounds: count, settings, kvorumFlags } = readCommandLine(args);
-  const flagArgs = kvorumFlags.map((flag) => `--kvorum-flag=${flag}`);
-  for (const { name } of rows) {
-    const rowArgs = [`--seconds=${settings.durationMs / 1000}`, ...flagArgs, name];
-    if (settings.quick) rowArgs.push('--quick');
-    const rounds: Measures[][] = [];
-    while (rounds.length < count) rounds.push(await runInTurns([other, THIS_BUILD], rowArgs));
-    console.log(`${name}: ${describe(rounds)}`);
+  const { rows, rounds, settings, kvorumFlags } = readCommandLine(args);
+  const flags = [
+    `--seconds=${settings.durationMs / 1000}`,
+    ...kvorumFlags.map((flag) => `--kvorum-flag=${flag}`),
+    ...(settings.quick ? ['--quick'] : []),
+  ];
+  const titles = [other, THIS_BUILD];
+  const builds = titles.map((title) => ({ title }));
+  takeTurns(titles);
+  const run = { titles, rows: [] as RowResult[] };
+  for (const { name, title } of rows) {
+    const columns = await runRounds(builds, { rounds, atOnce: true }, (build) =>
+      measureInChild(build.title, [...flags, name]),
+    );
+    run.rows.push({ name, title, columns });
   }
+  const table = renderTable(run, { measuresOf: () => COMPARED, describeRatios: ratioWithRange });
+  console.log([table, ...failuresOf(run)].join('\n\n'));
+  if (failuresOf(run).length > 0) process.exitCode = 1;
 }
 
 /** What a child does: one round on one build, which has only half of the time. */
-async function runRound(build: string, args: readonly string[]): Promise<void> {
+async function runRound(build: Contender, args: readonly string[]): Promise<void> {
   const options = readCommandLine(args);
   const { durationMs, warmupMs } = options.settings;
   const settings = { ...options.settings, durationMs: 2 * durationMs, warmupMs: 2 * warmupMs };
-  const program = build === THIS_BUILD ? serverUnderTest() : programAt(build);
-  for (const row of options.rows) {
-    const contender = { name: 'kvorum', title: build, program } as const;
-    process.send?.(await runOnce(row, contender, { ...options, settings }));
-  }
+  for (const row of options.rows)
+    process.send?.(await runOnce(row, build, { ...options, settings }));
 }
 
 watchChildren();
 const [build, ...args] = process.argv.slice(2);
 if (build === undefined || build.startsWith('-'))
   throw new Error("name the other build's bin/etcd, and some rows");
-await (process.send === undefined ? compare(build, args) : runRound(build, args));
+if (process.send === undefined) await compare(build, args);
+else await runRound(build === THIS_BUILD ? kvorumContender() : otherBuild(build), args);

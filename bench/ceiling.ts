@@ -6,6 +6,7 @@ import { endWithUs } from './children.js';
 import { runH2load } from './h2load.js';
 import type { JobBase, JobResult } from './load/jobs.js';
 import { runJob } from './load/run-job.js';
+import type { Check } from './results.js';
 
 const SINK = fileURLToPath(new URL('./load/sink.js', import.meta.url));
 const RESPONSE_BYTES = 305;
@@ -13,16 +14,8 @@ const SATURATED = { connections: 64, streams: 16 };
 const WATCHERS = { connections: 10, streamsPerConnection: 10, watchersPerStream: 10 };
 const BUSY = { connections: 16, streams: 4 };
 
-/** What a load generator reaches on a server that does nothing. */
-export interface Ceiling {
-  generator: string;
-  requestsPerSecond: number;
-  /** What it would reach with a core of its own and a server without limits. */
-  requestsPerCpuSecond: number;
-}
-
 /** Measures the generators on a sink, in the shapes of the rows that need them most. */
-export async function measureCeilings(durationMs: number): Promise<Ceiling[]> {
+export async function measureCeilings(durationMs: number): Promise<Check[]> {
   const plain = await withSink([], async (target) => [
     ceiling('own (Put 256 B), 64×16', await ownPuts(target, SATURATED, durationMs)),
     ceiling('h2load, 64×16', await h2loadCalls(target, durationMs)),
@@ -38,11 +31,10 @@ export async function measureCeilings(durationMs: number): Promise<Ceiling[]> {
   return [...plain, ...secure];
 }
 
-function ceiling(generator: string, result: JobResult): Ceiling {
+function ceiling(generator: string, { count, seconds }: JobResult): Check {
   return {
-    generator,
-    requestsPerSecond: result.count / result.seconds,
-    requestsPerCpuSecond: result.count / result.generatorCpuSeconds,
+    title: `generator on a server that does nothing, a second: ${generator}`,
+    measured: count / seconds,
   };
 }
 

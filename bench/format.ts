@@ -5,11 +5,6 @@ export function formatRatio(ratio: number | undefined): string {
   return `×${rounded < 10 ? rounded.toPrecision(2) : formatNumber(rounded)}`;
 }
 
-/** With a third digit, for the programs that resolve a few percent. Their ratios are not published. */
-export function formatFineRatio(ratio: number): string {
-  return Number.isFinite(ratio) ? `×${formatNumber(ratio)}` : '–';
-}
-
 /** Three significant digits, or whole numbers with separators. */
 export function formatNumber(value: number | undefined): string {
   if (value === undefined || !Number.isFinite(value)) return '–';

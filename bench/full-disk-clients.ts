@@ -6,6 +6,8 @@ import type { Cleanup } from '../test/support/cleanup.js';
 import { RunningCommand, runCommand } from '../test/support/command.js';
 import type { Member } from '../test/support/member.js';
 import { callOnce } from './call.js';
+import { type Call, countFailures, hasFailed, quantileMs } from './call-log.js';
+import type { Measures } from './measures.js';
 
 /** A read and a write of each subject begin at this interval, whether or not earlier ones are answered. */
 const INTERVAL_MS = 400;
@@ -96,13 +98,7 @@ export function etcdctlSubject(
   };
 }
 
-export interface Call {
-  readonly startMs: number;
-  readonly endMs: number;
-  readonly error: string | undefined;
-}
-
-export interface WatchResult {
+interface WatchResult {
   /** An ended watch is not silent: its client knows, and can start another. */
   readonly state: 'current' | 'silent' | 'ended';
   /** From the answer to a write until its event, for the events that have come. */
@@ -183,25 +179,40 @@ export class Load {
   }
 }
 
-/** The member has left, or ended, at some time between these two. Both are infinite if it has not. */
-export interface Departure {
-  readonly servedMs: number;
-  readonly refusedMs: number;
+export const countWatches = (
+  watches: readonly WatchResult[],
+  wanted: WatchResult['state'],
+): number => watches.filter(({ state }) => state === wanted).length;
+
+/** Ends the loads of an API server, and resolves to what it has experienced. */
+export async function finishApiServer(loads: readonly Load[], leftMs: number): Promise<Measures> {
+  const watches = (await Promise.all(loads.map((load) => load.finish()))).flat();
+  const calls = loads.flatMap((load) => load.calls);
+  return {
+    apiFailures: countFailures('the API server', calls),
+    apiCalls: calls.length,
+    lateApiFailures: calls.filter((call) => call.startMs > leftMs && hasFailed(call)).length,
+    apiLongestCallMs: quantileMs(calls, 1),
+    silentWatches: countWatches(watches, 'silent'),
+    endedWatches: countWatches(watches, 'ended'),
+    eventDelayMs: Math.max(...watches.map(({ longestDelayMs }) => longestDelayMs)),
+  };
 }
 
-/** A serializable read needs neither a leader nor disk space, so only a member that has left fails it. */
+/**
+ * Resolves to the moment when a member has left or ended, or to Infinity if it has not until `signal`. A serializable
+ * read needs neither a leader nor disk space, so only a member that has left fails it.
+ */
 export async function departureOf(
   { clientPort }: Pick<Member, 'clientPort'>,
   signal: AbortSignal,
-): Promise<Departure> {
-  for (let servedMs = performance.now(); !signal.aborted; await delay(PROBE.pauseMs)) {
-    const startMs = performance.now();
+): Promise<number> {
+  for (; !signal.aborted; await delay(PROBE.pauseMs)) {
     try {
       await callOnce(clientPort, KV.methods.range, { key: PROBE.key, serializable: true }, PROBE);
-      servedMs = startMs;
     } catch {
-      return { servedMs, refusedMs: performance.now() };
+      return performance.now();
     }
   }
-  return { servedMs: Infinity, refusedMs: Infinity };
+  return Infinity;
 }

@@ -1,12 +1,4 @@
-/**
- * What clients experience while another program fills the disk of one member of three.
- *
- *   npm run build && node dist/bench/full-disk.js --etcdctl <directory> [--scenario <name>]… [--log] <directory>…
- *
- * Each directory at the end has the `etcd` of a server to judge; `--etcdctl` is that of etcd's own client. `--log` prints
- * the end of the full member's log. It needs root, and kube-apiserver on PATH.
- */
-import assert from 'node:assert/strict';
+/** What clients experience while another program fills the disk of one member of three. */
 import { execFile, execFileSync } from 'node:child_process';
 import { appendFileSync, rmSync, statfsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -22,20 +14,24 @@ import { freePorts } from '../test/support/ports.js';
 import { programAt } from '../test/support/programs.js';
 import { waitUntil } from '../test/support/wait.js';
 import { callOnce } from './call.js';
+import { countFailures } from './call-log.js';
+import { type Benchmark, FLAGS, type Options, optionsOf } from './command-line.js';
+import { type Contender, contendersOf, flagsFor } from './contenders.js';
 import {
-  type Call,
-  type Departure,
+  countWatches,
   departureOf,
   etcdctlSubject,
+  finishApiServer,
   kubernetesSubjects,
   Load,
   PROBE,
-  type WatchResult,
 } from './full-disk-clients.js';
+import type { Measures } from './measures.js';
+import { runRounds } from './rounds.js';
+import { main, record } from './run.js';
 import { runIsolated } from './surroundings/isolation.js';
 import { FOR_ISOLATION } from './surroundings/requirements.js';
 
-const SCENARIOS = ['follower-slowly', 'follower-at-once', 'leader-slowly', 'leader-at-once'];
 /** Ample for both servers, so that neither saves space before the disk fills. */
 const DISK_MIB = 600;
 const FILLING = {
@@ -47,13 +43,46 @@ const FILLING = {
   stepMs: 100,
 };
 const WARM_UP_MS = 2000;
-/** Longer than a server's timeout for a request and an election together. */
-const FULL_MS = 15_000;
 const RETURN_TIMEOUT_MS = 30_000;
 
-const seconds = (durationMs: number): string => `${(durationMs / 1000).toFixed(2)} s`;
+interface Scenario {
+  readonly name: string;
+  readonly title: string;
+  readonly isLeader: boolean;
+  readonly isSlow: boolean;
+}
 
-async function startMembers(cleanup: Cleanup, programs: string): Promise<Member[]> {
+interface FullDiskOptions extends Options<Scenario> {
+  readonly etcdctl: string;
+  readonly log: boolean;
+}
+
+const FULL_DISK: Benchmark<Scenario> = {
+  name: 'full-disk',
+  command: 'node dist/bench/full-disk.js',
+  help: `Shows what clients experience while one disk of three is full for --seconds. Needs root and kube-apiserver.
+
+  --etcdctl <directory>     where etcd's own etcdctl is (beside the etcd that is compared)
+  --scenario <row>          only this row; also several times
+  --log                     print the end of the full member's log`,
+  takes: 'directories',
+  rows: ['follower', 'leader'].flatMap((role) =>
+    ['slowly', 'at once'].map((pace) => ({
+      name: `${role}-${pace.replace(' ', '-')}`,
+      title: `the ${role}’s disk fills ${pace}`,
+      isLeader: role === 'leader',
+      isSlow: pace === 'slowly',
+    })),
+  ),
+  // Longer than a server's timeout for a request and an election together.
+  defaults: { rounds: 1, seconds: 15 },
+};
+
+async function startMembers(
+  cleanup: Cleanup,
+  contender: Contender,
+  { kvorumFlags }: Options,
+): Promise<Member[]> {
   const peerPorts = await freePorts(3);
   const cluster = peerPorts.map((port, index) => `m${index}=http://127.0.0.1:${port}`);
   return Promise.all(
@@ -63,10 +92,10 @@ async function startMembers(cleanup: Cleanup, programs: string): Promise<Member[
       cleanup.after(() => void execFileSync('umount', [disk]));
       return startMember(cleanup, {
         name: `m${index}`,
-        program: programAt(join(programs, 'etcd')),
+        program: contender.program,
         dataDirectory: join(disk, 'data'),
         peerPort,
-        flags: [`--initial-cluster=${cluster}`],
+        flags: [`--initial-cluster=${cluster}`, ...flagsFor(contender, kvorumFlags)],
       });
     }),
   );
@@ -112,106 +141,96 @@ async function fill(cleanup: Cleanup, disk: string, isSlow: boolean): Promise<vo
 }
 
 /** Starts the member if it has ended, as its supervisor would, and waits until it takes a put. */
-async function describeReturn(member: Member): Promise<string> {
+async function measureReturn(member: Member): Promise<Measures> {
   const startMs = performance.now();
-  const how = member.isRunning ? 'by itself' : 'with a restart';
+  const endedMembers = member.isRunning ? 0 : 1;
   const put = () => callOnce(member.clientPort, KV.methods.put, { key: PROBE.key }, PROBE);
   try {
     if (!member.isRunning) await member.start();
     await waitUntil('a put', () => put().catch(() => undefined), RETURN_TIMEOUT_MS);
-    return `serves after ${seconds(performance.now() - startMs)}, ${how}`;
+    return { endedMembers, returnSeconds: (performance.now() - startMs) / 1000 };
   } catch (error) {
-    return `does not serve ${how}: ${error}`;
+    console.error(`    the member does not serve again: ${error}`);
+    return { endedMembers };
   }
 }
 
-function describeClient(
-  calls: readonly Call[],
-  watches: readonly WatchResult[],
-  { servedMs, refusedMs }: Departure,
-): string[] {
-  const phaseOf = ({ startMs, endMs }: Call): string => {
-    if (startMs > refusedMs) return 'begun afterwards';
-    return endMs < servedMs ? 'while the member served' : 'under way';
-  };
-  const failed = calls.filter(({ error }) => error !== undefined);
-  const texts = failed.map((call) => `${phaseOf(call)}: ${call.error}`);
-  const byPhase = ['while the member served', 'under way', 'begun afterwards'].map(
-    (phase) => `${failed.filter((call) => phaseOf(call) === phase).length} ${phase}`,
-  );
-  const longestMs = Math.max(...calls.map(({ startMs, endMs }) => endMs - startMs));
-  const delayMs = Math.max(...watches.map(({ longestDelayMs }) => longestDelayMs));
-  const count = (wanted: string): number => watches.filter(({ state }) => state === wanted).length;
-  return [
-    `${calls.length} calls, the longest ${seconds(longestMs)}; ${failed.length} failed: ${byPhase.join(', ')}`,
-    ...[...new Set(texts)].map(
-      (text) => `  ${texts.filter((each) => each === text).length} × ${text}`,
-    ),
-    `${watches.length} watches: ${count('silent')} silent, ${count('ended')} ended; the longest delay of an event ${seconds(delayMs)}`,
-  ];
-}
-
-async function run(cleanup: Cleanup, programs: string, scenario: string): Promise<void> {
-  const members = await startMembers(cleanup, programs);
+async function measure(
+  cleanup: Cleanup,
+  contender: Contender,
+  { isLeader, isSlow }: Scenario,
+  options: FullDiskOptions,
+): Promise<Measures> {
+  const members = await startMembers(cleanup, contender, options);
   const urls = members.map(({ clientUrl }) => clientUrl);
   const { client } = await startApiServer(cleanup, { etcdServers: urls });
-  const clients = Object.entries({
-    'kube-apiserver': await kubernetesSubjects(cleanup, client),
-    etcdctl: [etcdctlSubject(cleanup, etcdctl, urls)],
-  }).map(([name, subjects]) => ({ name, loads: subjects.map((subject) => new Load(subject)) }));
-  for (const load of clients.flatMap(({ loads }) => loads)) await load.start(cleanup);
+  const apiLoads = (await kubernetesSubjects(cleanup, client)).map((subject) => new Load(subject));
+  const etcdctl = new Load(etcdctlSubject(cleanup, options.etcdctl, urls));
+  for (const load of [...apiLoads, etcdctl]) await load.start(cleanup);
   await delay(WARM_UP_MS);
 
-  const member = await memberInRole(members, scenario.startsWith('leader'));
+  const member = await memberInRole(members, isLeader);
   const [filling, probing] = [new CleanupList(), new AbortController()];
   cleanup.after(() => filling.run());
+  cleanup.after(() => probing.abort());
   const departing = departureOf(member, probing.signal);
-  await fill(filling, dirname(member.dataDirectory), scenario.endsWith('slowly'));
+  await fill(filling, dirname(member.dataDirectory), isSlow);
   const fullMs = performance.now();
-  await delay(FULL_MS);
-  const watches = await Promise.all(
-    clients.map(({ loads }) => Promise.all(loads.map((load) => load.finish()))),
-  );
+  await delay(options.settings.durationMs);
   probing.abort();
-  const departure = await departing;
+  const leftMs = await departing;
+  const [atApiServer, watches] = await Promise.all([
+    finishApiServer(apiLoads, leftMs),
+    etcdctl.finish(),
+  ]);
 
-  for (const [index, { name, loads }] of clients.entries()) {
-    const calls = loads.flatMap((load) => load.calls);
-    console.log(`  ${name}`);
-    for (const line of describeClient(calls, watches[index]?.flat() ?? [], departure))
-      console.log(`    ${line}`);
-  }
-  const leftMs = departure.refusedMs - fullMs;
-  const when = `${seconds(Math.abs(leftMs))} ${leftMs < 0 ? 'before' : 'after'} its disk was full`;
-  const left = leftMs === Infinity ? 'has never left' : `has left ${when}`;
-  console.log(`  the member ${left}, and ${member.isRunning ? 'still runs' : 'has ended'}`);
   await filling.run();
-  console.log(`  with free space, it ${await describeReturn(member)}`);
-  if (values.log) console.log(member.output);
+  const afterwards = await measureReturn(member);
+  if (options.log) console.error(member.output);
+  return {
+    ...atApiServer,
+    etcdctlFailures: countFailures('etcdctl', etcdctl.calls),
+    etcdctlCalls: etcdctl.calls.length,
+    silentEtcdctlWatches: countWatches(watches, 'silent'),
+    // Negative if it leaves before the disk is full.
+    ...(leftMs !== Infinity && { leftSeconds: (leftMs - fullMs) / 1000 }),
+    ...afterwards,
+  };
 }
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    etcdctl: { type: 'string' },
-    scenario: { type: 'string', multiple: true },
-    log: { type: 'boolean' },
-  },
-});
-const scenarios = values.scenario ?? SCENARIOS;
-for (const name of scenarios)
-  assert.ok(SCENARIOS.includes(name), `--scenario is one of ${SCENARIOS}`);
-assert.ok(values.etcdctl !== undefined, "--etcdctl takes the directory of etcd's own etcdctl");
-assert.ok(positionals.length > 0, 'name the directory of at least one etcd program');
-const etcdctl = programAt(resolve(values.etcdctl, 'etcdctl')).command;
+function readOptions(): Options<Scenario> & { log: boolean; etcdctlDirectory: string | undefined } {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      ...FLAGS,
+      etcdctl: { type: 'string' },
+      scenario: { type: 'string', multiple: true },
+      log: { type: 'boolean', default: false },
+    },
+  });
+  if (values.scenario !== undefined) values.rows = values.scenario.join('|');
+  return {
+    ...optionsOf(FULL_DISK, { values, positionals }),
+    log: values.log,
+    etcdctlDirectory: values.etcdctl,
+  };
+}
 
-await runIsolated(FOR_ISOLATION, async () => {
-  for (const scenario of scenarios) {
-    for (const programs of positionals) {
-      console.log(`${scenario}: ${programs}`);
-      const cleanup = new CleanupList();
-      await run(cleanup, resolve(programs), scenario).finally(() => cleanup.run());
-    }
-  }
-  return 0;
-});
+function compare(given: ReturnType<typeof readOptions>): Promise<number> {
+  const contenders = contendersOf(given);
+  const etcd = contenders.find(({ name }) => name === 'etcd');
+  const directory = given.etcdctlDirectory ?? (etcd && dirname(etcd.program.command));
+  if (directory === undefined)
+    throw new Error("--etcdctl takes the directory of etcd's own etcdctl");
+  const options = { ...given, etcdctl: programAt(resolve(directory, 'etcdctl')).command };
+  return record(options, {
+    contenders,
+    compare: (scenario) =>
+      runRounds(contenders, options, (contender) => {
+        const cleanup = new CleanupList();
+        return measure(cleanup, contender, scenario, options).finally(() => cleanup.run());
+      }),
+  });
+}
+
+await main(readOptions, (options) => runIsolated(FOR_ISOLATION, () => compare(options)));

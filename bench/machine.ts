@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
+import { repositoryRoot } from '../test/support/repository.js';
 
 /** What the numbers were measured on. */
 export interface Machine {
@@ -36,12 +37,13 @@ function describeDisk(directory: string): string {
   return `${mounts[0]?.[2] ?? 'unknown'}, ${gigabytes} GB`;
 }
 
+/** Changed pages do not make it dirty, since each published run changes two. */
 function describeCommit(): string {
+  const git = (...args: string[]): string =>
+    execFileSync('git', args, { cwd: repositoryRoot, encoding: 'utf8' }).trim();
   try {
-    return execFileSync('git', ['describe', '--always', '--dirty'], {
-      cwd: import.meta.dirname,
-      encoding: 'utf8',
-    }).trim();
+    const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
+    return git('describe', '--always') + (isDirty ? '-dirty' : '');
   } catch {
     return 'unknown';
   }

@@ -20,6 +20,35 @@ export const MEASURES = {
   slowFollowerP99Ms: { title: 'at the slow follower: p99, ms', better: 'lower' },
   recoveryMs: { title: 'time, ms', better: 'lower' },
   cpuPerWriteMs: { title: 'CPU time per write, ms', better: 'lower' },
+  memberMegabytes: { title: 'memory of one member, MB', better: 'lower' },
+  listCpuMs: { title: 'CPU time per list: the server, ms', better: 'lower' },
+  listApiCpuMs: { title: 'CPU time per list: the API server, ms', better: 'lower' },
+  sickWriteP50Ms: { title: 'writes at that member: p50, ms', better: 'lower' },
+  sickReadP50Ms: { title: 'reads at that member: p50, ms', better: 'lower' },
+  writeP50Ms: { title: 'writes at healthy members: p50, ms', better: 'lower' },
+  writeP99Ms: { title: 'writes at healthy members: p99, ms', better: 'lower' },
+  readP50Ms: { title: 'reads at healthy members: p50, ms', better: 'lower' },
+  readP99Ms: { title: 'reads at healthy members: p99, ms', better: 'lower' },
+  longestCallMs: { title: 'longest call, ms', better: 'lower' },
+  failures: { title: 'failed calls', better: 'lower' },
+  calls: { title: 'of all calls', better: 'none' },
+  bridgedSeconds: { title: 'its own client is answered for, s', better: 'higher' },
+  bridgedCallMs: { title: 'longest call until then, ms', better: 'lower' },
+  leftSeconds: { title: 'it leaves after, s', better: 'none' },
+  apiFailures: { title: 'failed calls of the API server', better: 'lower' },
+  apiCalls: { title: 'of all its calls', better: 'none' },
+  lateApiFailures: { title: 'its failed calls that began after the member left', better: 'lower' },
+  apiLongestCallMs: { title: 'its longest call, ms', better: 'lower' },
+  silentWatches: { title: 'its silent watches', better: 'lower' },
+  endedWatches: { title: 'its ended watches', better: 'lower' },
+  eventDelayMs: { title: 'longest delay of an event, ms', better: 'lower' },
+  etcdctlFailures: { title: 'failed commands of etcdctl', better: 'lower' },
+  etcdctlCalls: { title: 'of all its commands', better: 'none' },
+  silentEtcdctlWatches: { title: 'silent watches of etcdctl', better: 'lower' },
+  endedMembers: { title: 'members that ended', better: 'lower' },
+  returnSeconds: { title: 'the member serves again after, s', better: 'lower' },
+  lostElections: { title: 'controller managers that lost their lease', better: 'lower' },
+  renewalSeconds: { title: 'longest time between its renewals, s', better: 'lower' },
   greedyServed: { title: 'answers or events for the greedy clients', better: 'higher' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },
   cpuSeconds: { title: 'server CPU s', better: 'lower' },
@@ -40,13 +69,13 @@ export const MEASURES = {
   idleCpuMsPerSecond: { title: 'idle CPU, ms a second', better: 'lower' },
   smallPagesSeconds: { title: 'list in pages of 500, s', better: 'lower' },
   largePagesSeconds: { title: 'list in pages of 10,000, s', better: 'lower' },
-  listWritesP50Us: { title: 'p50 of the writes meanwhile, µs', better: 'lower' },
-  listWritesP99Us: { title: 'p99 of the writes meanwhile, µs', better: 'lower' },
+  listWritesP50Us: { title: 'p50 of the writes during a list, µs', better: 'lower' },
+  listWritesP99Us: { title: 'p99 of the writes during a list, µs', better: 'lower' },
   streamSeconds: { title: 'list by RangeStream, s', better: 'lower' },
   snapshotSeconds: { title: 'snapshot save, s', better: 'lower' },
   snapshotWrittenMegabytes: { title: 'written to the device meanwhile, MB', better: 'lower' },
   wholeListSeconds: { title: 'list without a limit, s', better: 'lower' },
-  wholeListPeakMegabytes: { title: 'peak memory meanwhile, MB', better: 'lower' },
+  wholeListPeakMegabytes: { title: 'peak memory in a list without a limit, MB', better: 'lower' },
   wholeListAnonymousMegabytes: { title: 'peak anonymous memory meanwhile, MB', better: 'lower' },
   afterListResidentMegabytes: { title: 'memory 50 s later, MB', better: 'lower' },
   afterListAnonymousMegabytes: { title: 'anonymous memory 50 s later, MB', better: 'lower' },
@@ -120,16 +149,41 @@ export function median(values: readonly number[]): number {
   return (lower + upper) / 2;
 }
 
-/** The median of the rounds' own ratios, in which a slow spell of the machine cancels out. Undefined of none. */
-export function medianRatio(
+/** These are added up over the rounds: a median would hide a failure that is rare. */
+const COUNTS: readonly MeasureName[] = [
+  'failedCalls',
+  'failures',
+  'calls',
+  'apiFailures',
+  'apiCalls',
+  'lateApiFailures',
+  'silentWatches',
+  'endedWatches',
+  'etcdctlFailures',
+  'etcdctlCalls',
+  'silentEtcdctlWatches',
+  'endedMembers',
+  'lostElections',
+];
+
+export const isCount = (name: MeasureName): boolean => COUNTS.includes(name);
+
+/** What a table shows of a measure: the median of the rounds, or the sum of a count. Undefined if no round has it. */
+export function figureOf(rounds: readonly Measures[], name: MeasureName): number | undefined {
+  const values = rounds.flatMap((round) => round[name] ?? []);
+  if (values.length === 0) return undefined;
+  return isCount(name) ? values.reduce((sum, value) => sum + value) : median(values);
+}
+
+/** The rounds' own ratios, in which a slow spell of the machine cancels out. */
+export function ratiosOf(
   rounds: readonly Measures[],
   baseRounds: readonly Measures[],
   name: MeasureName,
-): number | undefined {
-  const ratios = rounds
-    .map((round, index) => Number(round[name]) / Number(baseRounds[index]?.[name]))
+): number[] {
+  return rounds
+    .map((round, index) => (round[name] ?? Number.NaN) / (baseRounds[index]?.[name] ?? Number.NaN))
     .filter((ratio) => !Number.isNaN(ratio));
-  return ratios.length === 0 ? undefined : median(ratios);
 }
 
 /** The median of every measure over the rounds. */

@@ -1,4 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { median } from './measures.js';
 
 /** Kernel ticks per second of /proc/pid/stat; 100 on every Linux that Node runs on. */
 const TICKS_PER_SECOND = 100;
@@ -28,6 +30,18 @@ export function exactCpuMsOf(pid: number): number {
     }
   }
   return nanoseconds / 1e6;
+}
+
+/** CPU time of all these processes in the median second, since a rare job may fall into so short a time. */
+export async function idleCpuMs(pids: readonly number[], seconds: number): Promise<number> {
+  const usedMs = (): number => pids.reduce((sum, pid) => sum + exactCpuMsOf(pid), 0);
+  const samples: number[] = [];
+  while (samples.length < seconds) {
+    const beforeMs = usedMs();
+    await setTimeout(1000);
+    samples.push(usedMs() - beforeMs);
+  }
+  return median(samples);
 }
 
 /** CPU seconds all processes of the machine have used so far. */

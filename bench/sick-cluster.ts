@@ -1,15 +1,15 @@
 /** What `sick-member.ts` and `hung-disk.ts` share. Use it only within `runIsolated`. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { Cluster } from '../test/cluster/support/cluster.js';
 import type { ClusterMember } from '../test/cluster/support/cluster-member.js';
 import { Container } from '../test/soak/container.js';
 import { type Cleanup, CleanupList } from '../test/support/cleanup.js';
 import { removeDirectory } from '../test/support/directories.js';
-import { type Program, programAt } from '../test/support/programs.js';
+import type { Program } from '../test/support/programs.js';
 import { withoutTestDisk } from './cluster.js';
-import type { Call } from './full-disk-clients.js';
+import { type Contender, flagsFor } from './contenders.js';
 import { countAppliedTwice, read, SteadyClient, write } from './steady-client.js';
 import { SlowDisk } from './surroundings/disk.js';
 
@@ -19,8 +19,8 @@ const HEALTHY = { syncMs: 0, ioMs: 0, megabytesPerSecond: 0 };
 export type Role = 'leader' | 'follower';
 
 export interface SceneOptions {
-  /** It has the `etcd` of the server to judge. */
-  readonly directory: string;
+  readonly contender: Contender;
+  readonly kvorumFlags: readonly string[];
   /** That of the sick member, before its trouble. */
   readonly role: Role;
   /** The memory of each member; default: no limit. */
@@ -37,7 +37,7 @@ export interface Scene {
 
 const disks: SlowDisk[] = [];
 
-/** Runs `work` on a warm cluster. If a write was applied twice, it says so and sets the exit code. */
+/** Runs `work` on a warm cluster. @throws if a write was applied twice. */
 export async function withScene<T>(
   options: SceneOptions,
   work: (scene: Scene) => Promise<T>,
@@ -55,9 +55,7 @@ export async function withScene<T>(
     sickDisk.imitate(HEALTHY);
     for (const { name, client } of cluster.others(sick)) {
       const count = await countAppliedTwice(client);
-      if (count === 0) continue;
-      console.log(`FAILED: ${name} of ${options.directory} has applied ${count} writes twice`);
-      process.exitCode = 1;
+      if (count > 0) throw new Error(`${name} has applied ${count} writes twice`);
     }
     return result;
   } finally {
@@ -75,28 +73,20 @@ export function startClient(
   return steady;
 }
 
-/** Says why calls have failed, on standard error. */
-export function logErrors(title: string, calls: readonly Call[]): void {
-  const errors = calls.flatMap(
-    ({ error }) => error?.replace(/ after [\d.]+s.*| \(\d{4}-.*/, '') ?? [],
-  );
-  for (const error of new Set(errors))
-    console.error(`${title}: ${errors.filter((each) => each === error).length} × ${error}`);
-}
-
 async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cluster> {
   while (disks.length < 3) disks.push(await SlowDisk.mount());
   const paths = disks.map(({ directory }) => join(directory, 'data'));
   for (const path of paths) removeDirectory(path);
   return Cluster.start(cleanup, {
     size: 3,
+    flags: flagsFor(options.contender, options.kvorumFlags),
     programs: paths.map(() => programOf(cleanup, options)),
     memberFlags: paths.map((path) => [`--data-dir=${path}`]),
   });
 }
 
-function programOf(cleanup: Cleanup, { directory, limitBytes }: SceneOptions): Program {
-  const program = withoutTestDisk(programAt(resolve(directory, 'etcd')));
+function programOf(cleanup: Cleanup, { contender, limitBytes }: SceneOptions): Program {
+  const program = withoutTestDisk(contender.program);
   if (limitBytes === undefined) return program;
   const container = new Container(randomUUID(), limitBytes);
   cleanup.after(() => container.remove());

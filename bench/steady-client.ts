@@ -2,14 +2,12 @@ import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KV } from '../src/proto/generated/etcdserverpb.js';
 import { type EtcdClient, prefixEnd } from '../test/support/etcd-client.js';
-import type { Call } from './full-disk-clients.js';
+import type { Call } from './call-log.js';
 
 const PREFIX = '/steady/';
 const VALUE_BYTES = { least: 2000, most: 4000 };
 /** A second more than a server's own timeout for a request. */
 const DEADLINE = { timeoutMs: 8000 };
-
-export const hasFailed = ({ error }: Call): boolean => error !== undefined;
 
 /** Each write has a key of its own, so the key's version counts how often the write was applied. */
 export function write(client: EtcdClient): Promise<unknown> {

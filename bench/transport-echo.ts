@@ -1,28 +1,34 @@
-/**
- * What the transports cost by themselves: h2load against an echo handler on both, in one run.
- *
- *   node dist/bench/transport-echo.js [seconds per measurement]
- *
- * Each transport runs in a process of its own. h2load comes with Debian's nghttp2-client.
- */
-import { type ChildProcess, execFileSync, fork } from 'node:child_process';
+/** What the transports cost by themselves: h2load calls an echo handler on each, in a process of its own. */
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { createGrpcJsTransport } from '../src/transport/grpc-js-transport.js';
 import { createHttp2Transport, type RpcMethod } from '../src/transport/index.js';
+import { endWithUs } from './children.js';
+import { type Benchmark, FLAGS, type NamedRow, type Options, optionsOf } from './command-line.js';
+import { runH2load } from './h2load.js';
+import type { Measures } from './measures.js';
+import { runRounds } from './rounds.js';
+import { measuresOf } from './rows/row.js';
+import { SHAPES, type Shape, warmupOf } from './rows/shapes.js';
+import { main, record } from './run.js';
 
 const PATH = '/bench.Echo/Echo';
 const MESSAGE_BYTES = 300;
-const SHAPES = [
-  { connections: 64, streams: 16 },
-  { connections: 16, streams: 4 },
-  { connections: 1, streams: 1 },
-] as const;
-const TRANSPORTS = { 'grpc-js': createGrpcJsTransport, http2: createHttp2Transport } as const;
-type GrpcTransportName = keyof typeof TRANSPORTS;
+const TRANSPORTS = [
+  { title: 'grpc-js', create: createGrpcJsTransport },
+  { title: 'kvorum', create: createHttp2Transport },
+];
+
+const ECHO: Benchmark<Shape & NamedRow> = {
+  name: 'transports',
+  command: 'node dist/bench/transport-echo.js',
+  help: "Compares kvorum's transport with grpc-js, so the options for servers have no effect. A number is taken as --seconds.\n",
+  takes: 'rows',
+  rows: SHAPES.map((shape) => ({ ...shape, title: `echo, ${shape.connections}×${shape.streams}` })),
+  defaults: { rounds: 5, seconds: 2, warmupMs: 1000 },
+};
 
 const echo: RpcMethod = {
   kind: 'unary',
@@ -30,9 +36,9 @@ const echo: RpcMethod = {
   handle: (request, _context, responder) => responder.respond(null, request),
 };
 
-/** The process that serves: tells its port, and its CPU time when asked, until it is killed. */
-function serve(name: GrpcTransportName): void {
-  const transport = TRANSPORTS[name](
+/** The process that serves: it reports its port, and runs until it is killed. */
+function serve(title: string | undefined): void {
+  const transport = TRANSPORTS.find((each) => each.title === title)?.create(
     {
       maxReceiveBytes: 2 * 1024 * 1024,
       maxConcurrentStreams: 2 ** 32 - 1,
@@ -42,99 +48,48 @@ function serve(name: GrpcTransportName): void {
     },
     [echo],
   );
-  const server = createServer({ noDelay: true }, (socket) => transport.accept(socket));
+  const server = createServer({ noDelay: true }, (socket) => transport?.accept(socket));
   server.listen(0, '127.0.0.1', () => {
     const address = server.address();
     if (typeof address === 'object' && address !== null) process.send?.(address.port);
   });
-  process.on('message', () => process.send?.(process.cpuUsage()));
-  process.on('SIGTERM', () => process.exit(0));
 }
 
-interface Measurement {
-  readonly requestsPerSecond: number;
-  readonly meanLatency: string;
-  readonly requests: number;
-  /** The server's CPU time; it tells more than the rate where others use the machine. */
-  readonly cpuMicrosPerRequest: number;
-}
-
-async function cpuMicros(child: ChildProcess): Promise<number> {
-  child.send('cpu');
-  const [usage] = (await once(child, 'message')) as [NodeJS.CpuUsage];
-  return usage.user + usage.system;
-}
-
-function load(port: number, body: string, shape: (typeof SHAPES)[number], seconds: number) {
-  const { connections, streams } = shape;
-  const output = execFileSync(
-    'h2load',
-    [
-      ...['-c', String(connections), '-m', String(streams), '-D', String(seconds)],
-      ...['-d', body, '-H', 'content-type: application/grpc', '-H', 'te: trailers'],
-      `http://127.0.0.1:${port}${PATH}`,
-    ],
-    { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] },
-  );
-  const failed = Number(/(\d+) failed/.exec(output)?.[1] ?? '0');
-  if (failed > 0) throw new Error(`h2load reports failures:\n${output}`);
-  return {
-    requestsPerSecond: Number(/, ([\d.]+) req\/s/.exec(output)?.[1] ?? Number.NaN),
-    meanLatency: /time for request:\s+\S+\s+\S+\s+(\S+)/.exec(output)?.[1] ?? '?',
-    requests: Number(/(\d+) succeeded/.exec(output)?.[1] ?? Number.NaN),
-  };
-}
-
-async function measure(seconds: number): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-bench-'));
-  const body = join(directory, 'body');
-  const message = Buffer.alloc(5 + MESSAGE_BYTES);
-  message.writeUInt32BE(MESSAGE_BYTES, 1);
-  writeFileSync(body, message);
-  const results = new Map<string, Measurement>();
-  for (const name of Object.keys(TRANSPORTS)) {
-    const child = fork(process.argv[1] ?? '', ['--serve', name]);
-    try {
-      const [port] = await once(child, 'message');
-      for (const shape of SHAPES) {
-        load(Number(port), body, shape, 1);
-        const before = await cpuMicros(child);
-        const measured = load(Number(port), body, shape, seconds);
-        const cpuMicrosPerRequest = ((await cpuMicros(child)) - before) / measured.requests;
-        results.set(`${name} ${shape.connections}`, { ...measured, cpuMicrosPerRequest });
-      }
-    } finally {
-      child.kill('SIGTERM');
-    }
-  }
-  rmSync(directory, { recursive: true });
-  print(results);
-}
-
-function print(results: ReadonlyMap<string, Measurement>): void {
-  console.log(
-    'connections × streams | grpc-js: req/s (mean, CPU) | http2: the same | ratio of req/s, of CPU',
-  );
-  for (const { connections, streams } of SHAPES) {
-    const reference = results.get(`grpc-js ${connections}`);
-    const own = results.get(`http2 ${connections}`);
-    if (reference === undefined || own === undefined) continue;
-    const rate = own.requestsPerSecond / reference.requestsPerSecond;
-    const cpu = own.cpuMicrosPerRequest / reference.cpuMicrosPerRequest;
-    const columns = [
-      `${connections}×${streams}`,
-      ...[reference, own].map(describe),
-      `${rate.toFixed(2)}, ${cpu.toFixed(3)}`,
-    ];
-    console.log(columns.join(' | '));
+async function measure(title: string, shape: Shape, { settings }: Options): Promise<Measures> {
+  const child = fork(import.meta.filename, ['--serve', title]);
+  endWithUs(child);
+  try {
+    const [port] = (await once(child, 'message')) as [number];
+    const result = await runH2load({
+      ...shape,
+      port,
+      serverPid: Number(child.pid),
+      profile: false,
+      path: PATH,
+      message: Buffer.alloc(MESSAGE_BYTES),
+      responseBytes: MESSAGE_BYTES + 5,
+      warmupMs: warmupOf(shape, settings.warmupMs),
+      durationMs: settings.durationMs,
+    });
+    return measuresOf(result);
+  } finally {
+    child.kill('SIGKILL');
   }
 }
 
-function describe(measurement: Measurement): string {
-  const { requestsPerSecond, meanLatency, cpuMicrosPerRequest } = measurement;
-  return `${Math.round(requestsPerSecond)} (${meanLatency}, ${cpuMicrosPerRequest.toFixed(2)} µs)`;
+function readOptions(): Options<Shape & NamedRow> {
+  const args = process.argv.slice(2);
+  if (Number(args[0]) > 0) args.unshift('--seconds');
+  return optionsOf(ECHO, parseArgs({ args, options: FLAGS, allowPositionals: true }));
 }
 
-const [mode, name] = process.argv.slice(2);
-if (mode === '--serve') serve(name === 'http2' ? 'http2' : 'grpc-js');
-else await measure(Number(mode ?? '3'));
+if (process.argv[2] === '--serve') serve(process.argv[3]);
+else {
+  await main(readOptions, (options) =>
+    record(options, {
+      contenders: TRANSPORTS,
+      compare: (shape) =>
+        runRounds(TRANSPORTS, options, ({ title }) => measure(title, shape, options)),
+    }),
+  );
+}

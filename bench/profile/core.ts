@@ -11,7 +11,7 @@ import { HttpPeerNetwork, NodePeerConnector } from '../../src/peer/index.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { GuardedServer } from '../../src/start/index.js';
 import { bytesOf, type UnaryMethod } from '../../src/transport/index.js';
-import type { BenchOptions } from '../command-line.js';
+import type { Options } from '../command-line.js';
 import { benchDirectory } from '../directories.js';
 import { formatNumber } from '../format.js';
 import type { Workload } from '../load/jobs.js';
@@ -42,7 +42,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
  * Calls the handlers of a member in this process, with no socket and no gRPC, and prints the rate and
  * the profile: what the rooms below the transport can do, which a faster transport would lay open.
  */
-export async function profileCore(options: BenchOptions): Promise<void> {
+export async function profileCore(options: Options): Promise<void> {
   const config = { ...defaultConfig(), dataDir: join(benchDirectory(), 'data') };
   const server = await GuardedServer.open(serverOptions(config, silentLogger), {
     logger: silentLogger,
@@ -72,7 +72,7 @@ export async function profileCore(options: BenchOptions): Promise<void> {
 async function profileWorkload(
   methods: ReadonlyMap<string, UnaryMethod>,
   workload: Workload,
-  options: BenchOptions,
+  options: Options,
 ): Promise<void> {
   const load = new CoreLoad(methods, workload);
   load.start();

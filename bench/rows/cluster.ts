@@ -1,23 +1,25 @@
+import { setTimeout } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { measureFailovers } from '../../test/cluster/support/failover.js';
 import { callOnce } from '../call.js';
+import { hasFailed } from '../call-log.js';
 import { median } from '../measures.js';
-import { hasFailed, SteadyClient } from '../steady-client.js';
+import { idleCpuMs, memoryOf, wakeUpsOf } from '../processes.js';
+import { SteadyClient } from '../steady-client.js';
+import { MeasuringWindow } from '../window.js';
 import { measuresOf, type Row } from './row.js';
-import { warmupOf } from './shapes.js';
+import { SHAPES, warmupOf } from './shapes.js';
 
 const VALUE_BYTES = 256;
 const KEYS = 100_000;
 const KILLS = 20;
-
-const PUT_SHAPES = [
-  { name: '64x16', connections: 64, streams: 16 },
-  { name: '1x1', connections: 1, streams: 1 },
-];
+/** What a start leaves behind gets this long to settle. */
+const SETTLE_MS = 5000;
+const IDLE_SECONDS = 8;
 
 /** Three members on one machine; the CPU time and the memory are those of all three. */
 export const CLUSTER_ROWS: Row[] = [
-  ...PUT_SHAPES.map(
+  ...SHAPES.map(
     ({ name, connections, streams }): Row => ({
       name: `cluster-put-${name}`,
       title: `three members: Put through the leader, ${connections}×${streams}`,
@@ -61,6 +63,27 @@ export const CLUSTER_ROWS: Row[] = [
         durationMs: bench.settings.durationMs,
       });
       return { ...measuresOf(result), peakMegabytes: servers.peakMegabytes };
+    },
+  },
+  {
+    name: 'cluster-idle',
+    title: 'three fresh members without requests',
+    description: `CPU time and wake-ups of all three members in ${IDLE_SECONDS} s of heartbeats alone, and the memory of one.`,
+    async run(bench) {
+      const servers = await bench.startCluster();
+      const { pid, otherPids } = servers.target(await servers.cluster.waitForLeader());
+      const pids = [pid, ...otherPids];
+      const total = (read: (pid: number) => number): number =>
+        pids.reduce((sum, each) => sum + read(each), 0);
+      await setTimeout(bench.size(SETTLE_MS, 500));
+      const seconds = bench.size(IDLE_SECONDS, 1);
+      const window = new MeasuringWindow(pid, bench.profile);
+      const wakeUpsBefore = total(wakeUpsOf);
+      const idleCpuMsPerSecond = await idleCpuMs(pids, seconds);
+      const wakeUpsPerSecond = (total(wakeUpsOf) - wakeUpsBefore) / seconds;
+      window.close();
+      const memberMegabytes = total((each) => memoryOf(each).residentMegabytes) / pids.length;
+      return { idleCpuMsPerSecond, wakeUpsPerSecond, memberMegabytes };
     },
   },
   {

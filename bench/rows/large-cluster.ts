@@ -153,7 +153,7 @@ export const LARGE_CLUSTER_ROWS: Row[] = [
   },
   {
     name: 'first-list',
-    title: 'first list of 10,000 pods, 717 updates a second (at least 5 rounds)',
+    title: 'first list of 10,000 pods, 717 updates a second',
     description:
       'Under the load of large-cluster, a server that has never listed anything lists 10,000 pods in pages of 500.',
     minRounds: 5,

@@ -1,6 +1,6 @@
 import type { ClusterMember } from '../../test/cluster/support/cluster-member.js';
 import { BenchCluster, type LoadTarget } from '../cluster.js';
-import type { Contender, ContenderName } from '../contenders.js';
+import { type Contender, type ContenderName, flagsFor } from '../contenders.js';
 import type { H2loadJob } from '../h2load.js';
 import { runH2load } from '../h2load.js';
 import type {
@@ -12,7 +12,7 @@ import type {
   JobResult,
 } from '../load/jobs.js';
 import { type BackgroundJob, runJob, startBackgroundJob } from '../load/run-job.js';
-import type { MeasureName, Measures } from '../measures.js';
+import type { Measures } from '../measures.js';
 import { BenchServer, type ServerOptions } from '../server.js';
 import { startTlsCluster } from '../tls-cluster.js';
 import type { Seat } from '../turn-order.js';
@@ -22,7 +22,7 @@ export interface Row {
   /** By which it is chosen, e.g. `range-64x16`. */
   readonly name: string;
   readonly title: string;
-  /** What it does, in a sentence or two, for the README and --list. */
+  /** What it does, in a sentence or two, for --list. */
   readonly description: string;
   /** Fewer rounds than asked for, where one round takes minutes. */
   readonly maxRounds?: number;
@@ -30,8 +30,6 @@ export interface Row {
   readonly minRounds?: number;
   /** All servers exist at once, and the row puts load on its own only within {@link RowBench.inTurn}. */
   readonly takesTurns?: boolean;
-  /** The measures that the README shows, if not the usual ones. */
-  readonly summary?: readonly MeasureName[];
   /** It is measured on this server alone. */
   readonly only?: ContenderName;
   /** Runs once on a fresh server, which `bench` starts. */
@@ -44,7 +42,7 @@ export interface RowSettings {
   readonly durationMs: number;
   readonly warmupMs: number;
   /** For a row that takes turns with the other servers. */
-  readonly seat?: Seat;
+  readonly seat?: Seat | undefined;
 }
 
 const JOB_TIMEOUT_MARGIN_MS = 120_000;
@@ -65,7 +63,7 @@ export class RowBench {
   lastResult: JobResult | undefined;
   /** The loads of a row that has a profile for each, in their order. */
   readonly phases: { title: string; result: JobResult }[] = [];
-  readonly serverOptions: ServerOptions;
+  readonly serverOptions: { readonly flags: readonly string[] };
   readonly profile: boolean;
   private running: BenchServer | undefined;
   private runningCluster: BenchCluster | undefined;
@@ -74,22 +72,19 @@ export class RowBench {
 
   constructor(
     contender: Contender,
-    settings: RowSettings,
-    serverOptions: ServerOptions,
-    profile: boolean,
+    { settings, kvorumFlags }: { settings: RowSettings; kvorumFlags: readonly string[] },
+    profile = false,
   ) {
     this.contender = contender;
     this.settings = settings;
-    this.serverOptions = serverOptions;
+    this.serverOptions = { flags: flagsFor(contender, kvorumFlags) };
     this.profile = profile;
   }
 
   /** Starts the row's server with fresh data; it is removed when the row has ended. */
   async startServer(options: ServerOptions = {}): Promise<BenchServer> {
-    this.running = await BenchServer.start(
-      this.contender,
-      mergedOptions(this.serverOptions, options),
-    );
+    const flags = [...this.serverOptions.flags, ...(options.flags ?? [])];
+    this.running = await BenchServer.start(this.contender, { ...options, flags });
     return this.running;
   }
 
@@ -100,15 +95,13 @@ export class RowBench {
 
   /** Starts three members with fresh data; they are removed when the row has ended. */
   async startCluster(): Promise<BenchCluster> {
-    if (this.profile) throw new Error('the profiler looks at a lone server only');
-    const { flags = [] } = this.serverOptions;
-    this.runningCluster = await BenchCluster.start(this.contender, flags);
+    this.runningCluster = await BenchCluster.start(this.contender, this.serverOptions.flags);
     return this.runningCluster;
   }
 
   /** The same under mutual TLS; the first member is the row's server. */
   async startTlsCluster(): Promise<BenchServer[]> {
-    if (this.profile) throw new Error('the profiler looks at a lone server only');
+    if (this.profile) throw new Error('the profiler cannot follow a row that takes turns');
     this.tlsMembers = await startTlsCluster(this.contender, this.serverOptions);
     this.running = this.tlsMembers[0];
     return this.tlsMembers;
@@ -212,17 +205,6 @@ export class RowBench {
     this.lastResult = result;
     return result;
   }
-}
-
-/** What the run and the row ask for, together. */
-function mergedOptions(ofRun: ServerOptions, ofRow: ServerOptions): ServerOptions {
-  return {
-    ...ofRun,
-    ...ofRow,
-    nodeArguments: [...(ofRun.nodeArguments ?? []), ...(ofRow.nodeArguments ?? [])],
-    environment: { ...ofRun.environment, ...ofRow.environment },
-    flags: [...(ofRun.flags ?? []), ...(ofRow.flags ?? [])],
-  };
 }
 
 function portAndPid({ clientPort, pid }: BenchServer): LoadTarget {

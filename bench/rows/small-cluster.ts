@@ -5,7 +5,7 @@ import { ControlPlane, type Resource, type Update } from '../load/control-plane.
 import { listOn } from '../load/list-load.js';
 import { type Measures, median, medians } from '../measures.js';
 import { memoryHeld } from '../memory-held.js';
-import { cpuSecondsOf, exactCpuMsOf } from '../processes.js';
+import { cpuSecondsOf, idleCpuMs } from '../processes.js';
 import type { BenchServer } from '../server.js';
 import type { Row, RowBench } from './row.js';
 
@@ -97,18 +97,6 @@ class TurnLoad {
   }
 }
 
-/** Of all members in the median second, since a rare job may fall into so short a time. */
-async function idleCpuMs(members: readonly BenchServer[], seconds: number): Promise<number> {
-  const usedMs = (): number => members.reduce((sum, { pid }) => sum + exactCpuMsOf(pid), 0);
-  const samples: number[] = [];
-  while (samples.length < seconds) {
-    const beforeMs = usedMs();
-    await setTimeout(1000);
-    samples.push(usedMs() - beforeMs);
-  }
-  return median(samples);
-}
-
 async function warmUp(bench: RowBench, load: TurnLoad): Promise<void> {
   for (let turn = 0; turn < bench.size(WARMUP.turns, 1); turn++) {
     const compacts = turn % WARMUP.turnsPerCompaction === 0;
@@ -139,7 +127,10 @@ async function measure(
   // An empty turn begins when the others have had their last one.
   await bench.inTurn(async () => {});
   await setTimeout(bench.size(2000, 0));
-  const idleCpuMsPerSecond = await idleCpuMs(members, bench.size(IDLE_SECONDS, 1));
+  const idleCpuMsPerSecond = await idleCpuMs(
+    members.map(({ pid }) => pid),
+    bench.size(IDLE_SECONDS, 1),
+  );
 
   const all = await plane.latenciesBetween(first.startMs, next.startMs);
   const quiet = await plane.latenciesBetween(first.endMs, next.startMs);
@@ -216,15 +207,6 @@ export const SMALL_CLUSTER_ROWS: Row[] = [
       'Each of three members has a client that updates, reads and watches leases, pods and events: 200 transactions a second in all, at random moments. The clusters take turns of 4 s, some with a compaction and a list. CPU time is that of all members, memory that of one.',
     maxRounds: 1,
     takesTurns: true,
-    summary: [
-      'p50Us',
-      'quietP99Us',
-      'compactionP99Us',
-      'cpuSecondsPer1000',
-      'residentMegabytes',
-      'anonymousMegabytes',
-      'idleCpuMsPerSecond',
-    ],
     run,
   },
 ];

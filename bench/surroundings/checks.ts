@@ -1,14 +1,9 @@
 import { median } from '../measures.js';
+import type { Check } from '../results.js';
 import type { SlowDisk } from './disk.js';
 import { runTool } from './native-program.js';
 import type { DelayedNetwork } from './network.js';
 import { type DiskKind, SLOW_SYNC_DISK, type Surroundings } from './surroundings.js';
-
-export interface Check {
-  readonly title: string;
-  readonly wanted: number;
-  readonly measured: number;
-}
 
 /** What the limits of rows are computed from. */
 export interface Latencies {

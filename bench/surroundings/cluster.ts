@@ -120,6 +120,12 @@ export class DistantCluster {
     return this.#servers.reduce((sum, { pid }) => sum + exactCpuMsOf(pid), 0);
   }
 
+  /** What the mean member holds now. */
+  readMemberMegabytes(): number {
+    const total = this.#servers.reduce((sum, { memory }) => sum + memory.residentMegabytes, 0);
+    return total / this.#servers.length;
+  }
+
   async remove(): Promise<void> {
     this.#plane?.close();
     // A leader that stops in order would wait for a successor.

@@ -54,6 +54,7 @@ function writes(name: string, title: string, send: (turn: Turn) => Promise<Histo
         p50Ms: quantileMs(latencies, 0.5),
         p99Ms: quantileMs(latencies, 0.99),
         cpuPerWriteMs: (turn.cluster.readCpuMs() - cpuBeforeMs) / latencies.count,
+        memberMegabytes: turn.cluster.readMemberMegabytes(),
       };
     },
   };

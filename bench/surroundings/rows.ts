@@ -1,3 +1,4 @@
+import type { Benchmark } from '../command-line.js';
 import {
   BUSY_LEADER,
   CATCH_UP,
@@ -30,7 +31,7 @@ function rowsOf(load: Load, places: readonly Surroundings[]): DistantRow[] {
 }
 
 /** Light loads come first: the rows share a cluster, whose store has work left after a heavy one. */
-export const DISTANT_ROWS: readonly DistantRow[] = [
+const ROWS: readonly DistantRow[] = [
   ...rowsOf(CONTROL_PLANE, EVERYWHERE),
   ...rowsOf(READS, [...EVERYWHERE, withSlowDiskAt('follower'), withSlowDiskAt('leader')]),
   ...rowsOf(PUT_AT_FOLLOWER, EVERYWHERE),
@@ -40,3 +41,14 @@ export const DISTANT_ROWS: readonly DistantRow[] = [
   ...rowsOf(CATCH_UP, [REGIONS]),
   ...rowsOf(FAILOVER, [REGIONS]),
 ];
+
+export const SURROUNDINGS: Benchmark<DistantRow> = {
+  name: 'surroundings',
+  command: 'npm run bench:surroundings --',
+  help: `Compares three members of kvorum and of etcd on imitated networks and disks. Rows are chosen by a part of their
+names, such as plane or 30ms; without any, all are run. Needs root.
+`,
+  takes: 'rows',
+  rows: ROWS,
+  defaults: { rounds: 5, seconds: 2.5, warmupMs: 2000 },
+};

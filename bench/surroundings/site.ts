@@ -14,47 +14,68 @@ const SETTLE = { planeMs: 5000, planeSpeed: 2 };
 
 /** One server's three disks, and its cluster. Rows share the cluster, since a warm-up takes longer than a row. */
 export class Site {
+  readonly #bench: RowBench;
   readonly #network: DelayedNetwork;
   readonly #disks: readonly SlowDisk[];
   #cluster: DistantCluster | undefined;
   #row: DistantRow | undefined;
+  /** Why the row has no cluster. */
+  #failure: unknown;
 
-  private constructor(network: DelayedNetwork, disks: readonly SlowDisk[]) {
+  private constructor(bench: RowBench, network: DelayedNetwork, disks: readonly SlowDisk[]) {
+    this.#bench = bench;
     this.#network = network;
     this.#disks = disks;
   }
 
-  static async create(network: DelayedNetwork): Promise<Site> {
-    return new Site(network, [
+  static async create(bench: RowBench, network: DelayedNetwork): Promise<Site> {
+    return new Site(bench, network, [
       await SlowDisk.mount(),
       await SlowDisk.mount(),
       await SlowDisk.mount(),
     ]);
   }
 
-  /** Provides a cluster for the row, and lets it and its connections adapt to the row's surroundings. */
-  async prepare(row: DistantRow, bench: RowBench): Promise<void> {
-    if (row.load.killsMembers || this.#row?.load.killsMembers) await this.clear();
+  get title(): string {
+    return this.#bench.contender.title;
+  }
+
+  /**
+   * Provides a cluster for the row, and lets it and its connections adapt to the row's surroundings. If that fails, the
+   * row's first round does.
+   */
+  async prepare(row: DistantRow): Promise<void> {
+    if (row.load.killsMembers || this.#row?.load.killsMembers) await this.#clear();
     this.#row = row;
-    if (this.#cluster === undefined) {
-      this.#cluster = await DistantCluster.start(bench, this.#network, this.#disks);
-      if (!row.load.killsMembers) await warmUp(this.#cluster, bench);
+    try {
+      if (this.#cluster === undefined) {
+        this.#cluster = await DistantCluster.start(this.#bench, this.#network, this.#disks);
+        if (!row.load.killsMembers) await warmUp(this.#cluster, this.#bench);
+      }
+      if (!row.load.killsMembers) await this.measure(this.#bench.settings.warmupMs);
+    } catch (error) {
+      this.#failure = error;
+      await this.#clear();
     }
-    if (!row.load.killsMembers) await this.measure(bench.settings.warmupMs);
   }
 
   /** One round of the prepared row. */
-  measure(durationMs: number): Promise<Measures> {
+  async measure(durationMs: number): Promise<Measures> {
     const cluster = this.#cluster;
-    if (cluster === undefined || this.#row === undefined) throw new Error('no row is prepared');
+    if (cluster === undefined || this.#row === undefined) throw this.#failure;
     const { load, surroundings } = this.#row;
-    return cluster.takeTurn(surroundings, (roles) =>
-      load.run({ ...roles, cluster, surroundings, durationMs }),
-    );
+    try {
+      return await cluster.takeTurn(surroundings, (roles) =>
+        load.run({ ...roles, cluster, surroundings, durationMs }),
+      );
+    } catch (error) {
+      await this.#clear();
+      throw error;
+    }
   }
 
   /** The next row gets a new cluster. */
-  async clear(): Promise<void> {
+  async #clear(): Promise<void> {
     await this.#cluster?.remove();
     this.#cluster = undefined;
   }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { readCommandLine } from '../../bench/command-line.js';
-import { runOnce } from '../../bench/compare.js';
 import { kvorumContender } from '../../bench/contenders.js';
+import { readCommandLine } from '../../bench/loopback.js';
 import type { MeasureName } from '../../bench/measures.js';
+import { runOnce } from '../../bench/rows/run-row.js';
 import { requireOpenssl } from '../support/certificates.js';
 
 const WANTED: Record<string, MeasureName[]> = {

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import type { DistantReport } from '../../bench/surroundings/report.js';
+import type { Run } from '../../bench/results.js';
 import { describeMissing, FOR_ROWS } from '../../bench/surroundings/requirements.js';
 import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -43,12 +43,12 @@ test('a quick run checks its surroundings, and no row beats the round trip', {
   const path = join(directoryOf(context), 'results.json');
   const names = ['reads-30ms', 'put-follower-30ms', 'failover-30ms'];
   await promisify(execFile)(process.execPath, [...QUICK_RUN, `--output=${path}`, ...names]);
-  const { checks, rows } = JSON.parse(readFileSync(path, 'utf8')) as DistantReport;
+  const { checks, rows } = JSON.parse(readFileSync(path, 'utf8')) as Run;
   assert.deepEqual(
     checks.map(({ wanted }) => wanted),
     [30, 125, 1],
   );
-  for (const { title, wanted, measured } of checks) {
+  for (const { title, wanted = Number.NaN, measured } of checks) {
     const slowness = title.endsWith('MB/s') ? wanted / measured : measured / wanted;
     // fio rounds its results.
     assert.ok(slowness > 0.95, `${title}: ${measured}`);
