@@ -46,8 +46,7 @@ export interface ProfileSummary {
 }
 
 const IDLE = '(idle)';
-/** The inspector's own work when the profile starts. */
-const PROFILER = 'dispatch';
+const PRELOAD = new URL('./preload.js', import.meta.url).href;
 
 /** Where a frame belongs: `room` is undefined for the runtime's own code. */
 interface Place {
@@ -71,8 +70,8 @@ export function summarise(profile: CpuProfile): ProfileSummary {
   let idleUs = 0;
   for (const node of profile.nodes) {
     const us = selfUs.get(node.id) ?? 0;
-    const { functionName, url } = node.callFrame;
-    if (us === 0 || (functionName === PROFILER && url === '')) continue;
+    const { functionName } = node.callFrame;
+    if (us === 0 || isProfiler(node, parents)) continue;
     totalUs += us;
     if (functionName === IDLE) {
       idleUs += us;
@@ -92,6 +91,14 @@ export function summarise(profile: CpuProfile): ProfileSummary {
     rooms: rooms.shares(busyUs),
     charged: charged.shares(busyUs),
   };
+}
+
+/** Starting the profiler would be most of an idle server's profile. */
+function isProfiler(node: ProfileNode, parents: ReadonlyMap<number, ProfileNode>): boolean {
+  const { functionName, url } = node.callFrame;
+  if (url.startsWith(PRELOAD) || (functionName === 'dispatch' && url === '')) return true;
+  const parent = parents.get(node.id);
+  return parent !== undefined && isProfiler(parent, parents);
 }
 
 class Tally {
