@@ -3,7 +3,7 @@ import { findOnPath } from '../test/support/programs.js';
 import type { ClientTls } from './load/socket.js';
 
 /** The files of a run's own CA: one certificate for servers, one for clients. */
-export interface BenchCertificates {
+interface BenchCertificates {
   readonly caFile: string;
   readonly server: CertificateFiles;
   readonly client: ClientTls;

@@ -3,7 +3,7 @@ import { memoryOf, resetPeakMemory } from './processes.js';
 const SAMPLE_INTERVAL_MS = 5;
 
 /** What a process takes at most beyond what it held before. */
-export interface PeakOverIdle {
+interface PeakOverIdle {
   readonly overIdleMegabytes: number;
   /**
    * The part that is not mapped from files: pages of a mapped database file count as resident, though

@@ -40,7 +40,7 @@ export interface ServerOptions {
 }
 
 /** What the start of a server took. */
-export interface StartMeasures {
+interface StartMeasures {
   readonly peerPortMs: number;
   readonly firstAnswerMs: number;
   /** Until the first answer. */

@@ -1,7 +1,7 @@
 import { cpuSecondsOf, machineCpuSeconds, threadCpuSecondsOf } from './processes.js';
 
 /** Starts and stops the profiler of a server that runs with `profile/preload.ts`. */
-export const PROFILE_SIGNAL = 'SIGUSR2';
+const PROFILE_SIGNAL = 'SIGUSR2';
 
 /** What was used between the opening and the closing of a window. */
 export interface ServerUse {

@@ -7,7 +7,7 @@ import { callOn } from './single-call.js';
 import { createWatchers, watchersOf } from './watches.js';
 
 /** How a job that goes on beside others is told from outside. */
-export interface BackgroundControl {
+interface BackgroundControl {
   /** Everything is set up. */
   ready(): void;
   /** Resolves when it is to come to its end. */

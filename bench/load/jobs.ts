@@ -19,7 +19,7 @@ export interface JobBase {
 }
 
 /** How a generator behaves towards the server on the same machine. */
-export interface GeneratorManners {
+interface GeneratorManners {
   /**
    * Whether the generator runs only when nobody else wants a core: where the time of a server's turn is
    * looked at, clients on the same two cores must not be what interrupts it.

@@ -32,7 +32,7 @@ interface Shared {
 }
 
 /** Connections × streams calls that are always under way, unless they are paced. */
-export interface UnaryShape extends JobBase, Pacing {
+interface UnaryShape extends JobBase, Pacing {
   connections: number;
   streams: number;
   workload: Workload;
