@@ -110,7 +110,10 @@ async function measure(cleanup: CleanupList): Promise<void> {
   const dataDirectory = join(temporaryDirectory(cleanup), 'data');
   const startEtcd = (directory: string): Promise<Member> =>
     startMember(cleanup, {
-      ...{ program: etcd, dataDirectory: directory, flags: ETCD_FLAGS, readyTimeoutMs: TIMEOUT_MS },
+      program: etcd,
+      dataDirectory: directory,
+      flags: ETCD_FLAGS,
+      readyTimeoutMs: TIMEOUT_MS,
     });
   const first = await startEtcd(dataDirectory);
   await fill(first, keys, valueBytes);

@@ -50,8 +50,13 @@ async function startCluster(cleanup: CleanupList, url: string): Promise<Member[]
 async function fill({ clientPort, pid = 0 }: Member): Promise<void> {
   await runJob(
     {
-      ...{ kind: 'unary', port: clientPort, serverPid: pid, profile: false },
-      ...{ connections: 8, streams: 8, limit: { requests: keys } },
+      kind: 'unary',
+      port: clientPort,
+      serverPid: pid,
+      profile: false,
+      connections: 8,
+      streams: 8,
+      limit: { requests: keys },
       workload: { kind: 'put', prefix: '/filled/', keys, valueBytes },
     },
     TIMEOUT_MS,

@@ -46,7 +46,9 @@ async function repeat(
       {
         kind: 'unary',
         givesWay: true,
-        ...{ connections, streams: 1, limit: { requests } },
+        connections,
+        streams: 1,
+        limit: { requests },
         workload: { kind: 'fixed', path, bodies, minResponseBytes: 1 },
       },
       false,
@@ -64,13 +66,15 @@ const range = (request: Parameters<typeof KV.methods.range.request.encode>[0]) =
 const listsEverything: Company = (bench, isOver) =>
   repeat(bench, isOver, {
     ...range({ key: Buffer.from(PREFIX), rangeEnd: PREFIX_END }),
-    ...{ connections: 4, requests: 100 },
+    connections: 4,
+    requests: 100,
   });
 
 const connectsAtOnce: Company = (bench, isOver) =>
   repeat(bench, isOver, {
     ...range({ key: Buffer.from(PREFIX) }),
-    ...{ connections: 1000, requests: 1000 },
+    connections: 1000,
+    requests: 1000,
   });
 
 const keepsAlive: Company = async (bench, isOver) => {
@@ -78,8 +82,10 @@ const keepsAlive: Company = async (bench, isOver) => {
   const id = 7n;
   await callOnce(bench.server.clientPort, leaseGrant, { id, ttl: 3600 });
   return repeat(bench, isOver, {
-    ...{ path: leaseKeepAlive.path, bodies: [leaseKeepAlive.request.encode({ id })] },
-    ...{ connections: 50, requests: 20_000 },
+    path: leaseKeepAlive.path,
+    bodies: [leaseKeepAlive.request.encode({ id })],
+    connections: 50,
+    requests: 20_000,
   });
 };
 
@@ -91,9 +97,13 @@ const watchesThePast: Company = async (bench, isOver) => {
       {
         kind: 'resume',
         givesWay: true,
-        ...{ connections: 1, streamsPerConnection: 1, watchersPerStream: 1 },
-        ...{ prefix: '/past/', prefixEnd: '/past0' },
-        ...{ startRevision: 2, eventsPerWatcher: events },
+        connections: 1,
+        streamsPerConnection: 1,
+        watchersPerStream: 1,
+        prefix: '/past/',
+        prefixEnd: '/past0',
+        startRevision: 2,
+        eventsPerWatcher: events,
       },
       false,
     );

@@ -64,10 +64,17 @@ export class Checker {
   #fio(...flags: string[]): FioWrites {
     const output = runTool(
       'fio',
-      ...['--name=check', `--directory=${this.#disk.directory}`, '--output-format=json'],
+      '--name=check',
+      `--directory=${this.#disk.directory}`,
+      '--output-format=json',
       // It overwrites a file, so that ext4's journal has no part in the result.
-      ...['--rw=write', '--overwrite=1', '--direct=1', '--size=8m'],
-      ...['--time_based', '--runtime=400ms', ...flags],
+      '--rw=write',
+      '--overwrite=1',
+      '--direct=1',
+      '--size=8m',
+      '--time_based',
+      '--runtime=400ms',
+      ...flags,
     );
     return (JSON.parse(output) as { jobs: [{ write: FioWrites }] }).jobs[0].write;
   }

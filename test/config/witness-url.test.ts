@@ -24,8 +24,8 @@ test('the witness is named by a flag, a variable or the file', async (t) => {
 test('a URL that cannot be a witness is refused', async () => {
   assert.equal(await openWitness({ witnessUrl: '' }), undefined);
   for (const [witnessUrl, reason] of [
-    ['/mnt/witness', /no place for a witness: name file:\/\/\/path or s3:\/\/bucket\/prefix/],
-    ['https://example.com/witness', /no place for a witness/],
+    ['/mnt/witness', /not a place for a witness: name file:\/\/\/path or s3:\/\/bucket\/prefix/],
+    ['https://example.com/witness', /not a place for a witness/],
     // On Windows, a host names a network share, but a path needs a drive.
     isWindows
       ? (['file:///witness', /must be absolute/] as const)

@@ -92,7 +92,7 @@ test('one side alone gives its own steps, and says where to get the others', () 
   const text = ofEndpoint(restoredC);
   assert.match(
     text,
-    /^kvorum member add NAME --peer-urls=http:\/\/b:2380 --auto-promote\n.*place of NAME/m,
+    /^kvorum member add NAME --peer-urls=http:\/\/b:2380 --auto-promote\n.*Replace NAME with/m,
   );
   assert.match(
     text,

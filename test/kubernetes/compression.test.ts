@@ -68,8 +68,8 @@ for (const [what, value, reason] of [
   ['bytes after the stream', frame(1, size, stream, size), /invalid/],
   ['a size above the limit', deflated(ofSize(LIMIT_BYTES + 1)), /more than 1507328 bytes/],
   ['a size of terabytes', deflated(plain, { sizeBytes: 2 ** 42 }), /more than/],
-  ['another frame in it', deflated(deflated(plain)), /no object/],
-  ['broken JSON in it', deflated(plain.subarray(0, -1)), /no object/],
+  ['another frame in it', deflated(deflated(plain)), /not an object/],
+  ['broken JSON in it', deflated(plain.subarray(0, -1)), /not an object/],
 ] as const)
   test(`a frame with ${what} is masked, and cannot be read`, () => assertOpaque(value, reason));
 
