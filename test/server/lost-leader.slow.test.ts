@@ -17,6 +17,7 @@ import { trap } from '../sim/planted/trap.js';
 import { SimCluster } from '../start/sim-cluster.js';
 
 const PATIENT = { timeoutMs: 20_000 };
+const HOLDER = Buffer.from('lock/holder');
 const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
 
 const { offer } = WaitingWrites.prototype;
@@ -258,22 +259,58 @@ test('Lock is not repeated after its client has given up', async () => {
   );
 });
 
-test('a Lock that waits is taken back when its client gives up, also under a new leader', async () => {
-  const { cluster, leader, follower, third, at, cutOff } = await start();
-  await cluster.settle(at(follower).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
-  await cluster.settle(at(follower).call(KV.methods.put, { key: Buffer.from('lock/holder') }));
-  const count = async (): Promise<number> => {
-    const range = { key: Buffer.from('lock/'), rangeEnd: Buffer.from('lock0') };
-    return (await cluster.settle(at(third).call(KV.methods.range, range))).count;
+/** Lease 7 can queue for a lock that another client holds. */
+async function withHeldLock() {
+  const parts = await start();
+  const { cluster, third, at } = parts;
+  await cluster.settle(at(third).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
+  await cluster.settle(at(third).call(KV.methods.put, { key: HOLDER }));
+  return {
+    ...parts,
+    lock(machine: SimMachine, take = (): void => {}) {
+      const call = at(machine).open(Lock.methods.lock.path, { take, ended() {} }) ?? assert.fail();
+      call.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
+      return call;
+    },
+    async keys(): Promise<string[]> {
+      const range = { key: Buffer.from('lock/'), rangeEnd: Buffer.from('lock0') };
+      const { kvs } = await cluster.settle(at(third).call(KV.methods.range, range));
+      return kvs.map(({ key }) => String(key));
+    },
   };
-  const call = at(follower).open(Lock.methods.lock.path, { take() {}, ended() {} });
-  call?.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
+}
+
+test('a former leader does not delete the key of a Lock that its client has since won elsewhere', async () => {
+  const { cluster, leader, third, at, cutOff, lock, keys } = await withHeldLock();
+  const abandoned = lock(leader);
   await cluster.run(100);
-  assert.equal(await count(), 2);
   cutOff(leader);
-  call?.cancel();
-  await cluster.run(4000);
-  assert.equal(await count(), 1);
+  abandoned.cancel();
+  await cluster.run(2800);
+  let hasWon = false;
+  lock(third, () => {
+    hasWon = true;
+  });
+  await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
+  await cluster.until(() => hasWon);
+  cluster.network.healAll();
+  await cluster.run(3000);
+  assert.deepEqual(await keys(), ['lock/7']);
+});
+
+test('the last of two Locks with one lease deletes their key, even if its own request was lost', async () => {
+  const { cluster, leader, follower, cutOff, lock, keys } = await withHeldLock();
+  const first = lock(follower);
+  await cluster.run(100);
+  assert.deepEqual(await keys(), ['lock/7', 'lock/holder']);
+  cutOff(leader);
+  const second = lock(follower);
+  await cluster.run(50);
+  first.cancel();
+  await cluster.run(300);
+  second.cancel();
+  await cluster.run(5000);
+  assert.deepEqual(await keys(), ['lock/holder']);
 });
 
 trap(

@@ -84,12 +84,12 @@ export class CallerRequests {
 
   /**
    * Deletes a key that was written for the caller. This works even if the caller has lost all permissions
-   * since, or has given up.
+   * since, or has given up. It is not repeated: by then the client may have won with that key at another member.
    */
   async takeBack(written: ExpectedKey): Promise<void> {
     const { key } = written;
-    const { ownRequester } = this.#server.auth;
-    await this.#txn(written, [{ requestDeleteRange: { key } }], [], { requester: ownRequester });
+    const sender = { requester: this.#server.auth.ownRequester, call: { isSentOnce: true } };
+    await this.#txn(written, [{ requestDeleteRange: { key } }], [], sender);
   }
 
   /** Deletes a key and returns the revision after that. */

@@ -44,6 +44,7 @@ interface SharedKey {
    * on it.
    */
   isOwnKey: boolean;
+  takeBack?: () => Promise<void>;
 }
 
 /** One waiting call. */
@@ -95,17 +96,12 @@ export class Candidates {
       return await this.#sharing(line.keyOf(lease), async (shared) => {
         const waitingCall = { caller, requests, line, shared };
         const candidate = await enter(waitingCall, { ...request, lease });
-        try {
-          await entered?.(candidate, requests);
-          const revision = await this.#awaitTurn(candidate, waitingCall);
-          if (caller.isGone) throw new CallerGoneError();
-          shared.isOwnKey = false;
-          return { candidate, revision };
-        } catch (error) {
-          // If the deletion fails, the key disappears when its lease expires.
-          if (shared.isOwnKey && shared.calls === 1) requests.takeBack(candidate).catch(() => {});
-          throw error;
-        }
+        shared.takeBack = () => requests.takeBack(candidate);
+        await entered?.(candidate, requests);
+        const revision = await this.#awaitTurn(candidate, waitingCall);
+        if (caller.isGone) throw new CallerGoneError();
+        shared.isOwnKey = false;
+        return { candidate, revision };
       });
     } finally {
       end();
@@ -116,7 +112,7 @@ export class Candidates {
     key: string,
     act: (shared: SharedKey) => Promise<Result>,
   ): Promise<Result> {
-    const shared = this.#keys.get(key) ?? { calls: 0, isOwnKey: false };
+    const shared: SharedKey = this.#keys.get(key) ?? { calls: 0, isOwnKey: false };
     this.#keys.set(key, shared);
     shared.calls++;
     try {
@@ -124,6 +120,8 @@ export class Candidates {
     } finally {
       shared.calls--;
       if (shared.calls === 0) this.#keys.delete(key);
+      // If the deletion fails, the key disappears when its lease expires.
+      if (shared.calls === 0 && shared.isOwnKey) shared.takeBack?.().catch(() => {});
     }
   }
 

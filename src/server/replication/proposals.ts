@@ -424,7 +424,7 @@ export class Proposals {
 }
 
 const wasSentBefore = (term: number, pending: PendingRequest): boolean =>
-  pending.term > 0 && pending.term < term;
+  pending.term > 0 && pending.term < term && pending.call?.isSentOnce !== true;
 
 const shortId = (suffix: number): number => suffix & 0x3fff_ffff;
 

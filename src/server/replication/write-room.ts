@@ -1,6 +1,8 @@
 /** The call in which a request has arrived. It is over when its client has given up. */
 export interface ClientCall {
   readonly isOver?: boolean;
+  /** The request waits for a leader like any other, but is not repeated if that leader loses it. */
+  readonly isSentOnce?: boolean;
 }
 
 /** An entry that is not in the log yet. */
