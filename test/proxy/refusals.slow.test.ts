@@ -80,3 +80,23 @@ test('a write that a member refuses unread is sent once more', async (context) =
   await assert.rejects(client.put('key', 'value'), new GrpcError(14, 'Stream refused by server'));
   assert.equal(calls, 4);
 });
+
+// A member that the cancellation does not reach would otherwise repeat the write under the next leader.
+test("a member gets the deadline of a write's client", async (context) => {
+  const timeouts: string[] = [];
+  const member = createServer().on('stream', (stream, headers) => {
+    if (headers[':path'] === KV.methods.put.path) timeouts.push(String(headers['grpc-timeout']));
+    stream.on('error', () => {});
+    stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
+    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
+    stream.end(Buffer.alloc(5));
+  });
+  await once(member.listen(0, '127.0.0.1'), 'listening');
+  context.after(() => member.close());
+  const { port } = member.address() as AddressInfo;
+  const client = new EtcdClient((await proxyFor(context, [`127.0.0.1:${port}`])).address);
+  context.after(() => client.close());
+  await client.call(KV.methods.put, { key: Buffer.from('key') }, { timeoutMs: 60_000 });
+  const timeoutMs = Number(/^(\d+)m$/.exec(timeouts.join())?.[1]);
+  assert.ok(timeoutMs > 0 && timeoutMs < 61_000, timeouts.join());
+});

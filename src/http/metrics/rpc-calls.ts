@@ -350,6 +350,10 @@ class CountedCall implements StreamCall {
     return this.#call.client;
   }
 
+  get timeoutMs(): number | undefined {
+    return this.#call.timeoutMs;
+  }
+
   write(message: Message): boolean {
     this.#calls.messagesSent++;
     this.#bytes.sentBytes += message.length;

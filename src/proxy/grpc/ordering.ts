@@ -24,7 +24,7 @@ export function orderedMethods(
       const rewriting = rewritings.get(path);
       const request = rewriting?.request?.(bytes) ?? bytes;
       const isRepeatable = path === range.path || readsOnly(TxnRequest.decode(request));
-      const options = { isRepeatable, waiter };
+      const options = { isRepeatable, waiter, timeoutMs: call.timeoutMs };
       const atLeast = newest;
       for (let tried = 0; tried <= upstream.endpoints.length; tried++) {
         const answer = await upstream.unary(path, request, callerHeaders(call), options);

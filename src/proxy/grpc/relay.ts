@@ -40,6 +40,7 @@ export function relay(
     const answer = await upstream.unary(path, request, callerHeaders(call), {
       isRepeatable,
       waiter,
+      timeoutMs: call.timeoutMs,
     });
     return rewriting.response?.(answer) ?? answer;
   });

@@ -21,6 +21,8 @@ export interface UnaryOptions {
   /** The call only reads, so it can be repeated at another member if the first one fails. */
   readonly isRepeatable?: boolean;
   readonly waiter?: Waiter;
+  /** The client's deadline. A member that a cancellation does not reach must still know when to drop a write. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** A bidirectional stream to a member of the cluster. */
@@ -32,6 +34,10 @@ export type CallerHeaders = Readonly<Record<string, string>>;
 const PASSED_HEADERS = ['token', 'hasleader', 'client-api-version'];
 /** How long a call waits for a reachable member. */
 const CONNECT_TIMEOUT_MS = 5000;
+/** So that the proxy's own timer answers the client first, with etcd's text. */
+const DEADLINE_SLACK_MS = 50;
+/** grpc-js throws for the longest timeouts that a client can send. */
+const MAX_TIMEOUT_MS = 24 * 3_600_000;
 /** How long a learner gets no more calls after it has refused one. It may be promoted meanwhile. */
 const LEARNER_PAUSE_MS = 10_000;
 const LEARNER_REFUSAL = new EtcdError('NotSupportedForLearner').message;
@@ -91,7 +97,7 @@ export class Upstream {
     path: string,
     request: Buffer,
     headers: CallerHeaders = {},
-    { isRepeatable = false, waiter = new Waiter() }: UnaryOptions = {},
+    { isRepeatable = false, waiter = new Waiter(), timeoutMs = Infinity }: UnaryOptions = {},
   ): Promise<Buffer> {
     this.#checkSize(request);
     const sizeBytes = request.length + CALL_BYTES;
@@ -99,12 +105,14 @@ export class Upstream {
       throw new EtcdError('RequestTooManyRequests');
     }
     this.#inFlightBytes += sizeBytes;
+    const hasDeadline = !isRepeatable && timeoutMs <= MAX_TIMEOUT_MS;
+    const deadline = hasDeadline ? this.#clock.unixMs() + timeoutMs + DEADLINE_SLACK_MS : Infinity;
     try {
       for (let attempt = 1, needsVoter = false; ; attempt++) {
         const endpoint = await this.#ready(CONNECT_TIMEOUT_MS, waiter, needsVoter);
         refuseIfClientGone(waiter);
         try {
-          return await exchange(endpoint, path, request, headers, waiter);
+          return await exchange(endpoint, path, request, headers, { waiter, deadline });
         } catch (error) {
           if (!(error instanceof RpcError) || attempt > this.endpoints.length) throw error;
           const isGone = error.code === GrpcCode.unavailable;
@@ -235,7 +243,7 @@ function exchange(
   path: string,
   request: Buffer,
   headers: CallerHeaders,
-  waiter: Waiter,
+  { waiter, deadline }: { readonly waiter: Waiter; readonly deadline: number },
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const metadata = metadataOf(headers);
@@ -250,6 +258,7 @@ function exchange(
         identity,
         request,
         metadata,
+        { deadline },
         (error, response) => {
           waiter.whenGone = undefined;
           if (error !== null) reject(toRpcError(error));

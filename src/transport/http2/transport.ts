@@ -1,4 +1,4 @@
-// Not grpc-js: this answers about twenty times as many calls of an echo (bench/transport-echo.ts).
+// Not grpc-js: this answers many times as many calls of an echo (bench/README.md, "The transports").
 import type { Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.js';
 import type { FairShare } from '../../base/fair-share.js';
