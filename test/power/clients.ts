@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Observer } from '../durability/support/observer.js';
-import type { Outcome, WriteOperation } from '../durability/support/operations.js';
+import type { LeaseRecord, Outcome, WriteOperation } from '../durability/support/operations.js';
 import { Settlement } from '../durability/support/settlement.js';
 import { Verifier, type VerifierDependencies } from '../durability/support/verify.js';
 import { Workload } from '../durability/support/workload.js';
@@ -8,10 +8,12 @@ import type { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import type { GrpcCallOptions } from '../support/grpc.js';
 import { waitUntil } from '../support/wait.js';
-import type { Machine } from './machine.js';
+import type { PoweredMachine } from './machine.js';
 
 /** Between two power failures. */
 const MAX_WORKLOADS = 10;
+/** A member grants no lease for less than 1.5 election timeouts, and the scenarios with a slow disk have long ones. */
+const SLOW_LEASE_SECONDS = 4;
 
 /** Those who write to a cluster, and remember what it has acknowledged. */
 export interface Clients {
@@ -19,12 +21,11 @@ export interface Clients {
   readonly acknowledged: number;
   /** Makes a call root's, while the clients write. */
   readonly login: GrpcCallOptions;
-  /** Resolves after some writes; they go on until `stop`. */
-  write(machine: Machine): Promise<void>;
-  /** To be called when the members are dead. */
+  /** Resolves after so many writes, by default some hundred. They go on until `stop` or the next call. */
+  write(machine: PoweredMachine, count?: number): Promise<void>;
   stop(): Promise<void>;
   /** Throws unless each member has exactly what the clients know. */
-  verify(machines: readonly Machine[]): Promise<void>;
+  verify(machines: readonly PoweredMachine[]): Promise<void>;
 }
 
 /** The failure that the control must cause. No other one shows that a loss would be noticed. */
@@ -42,7 +43,8 @@ export class MixedClients implements Clients {
   #workload: Workload | undefined;
   #workloads = 0;
 
-  constructor(dice: Dice) {
+  constructor(dice: Dice, hasSlowDisk: boolean) {
+    if (hasSlowDisk) this.#settlement.leastLeaseSeconds = SLOW_LEASE_SECONDS;
     const compactions = { requested: new Set<number>(), acknowledged: 0 };
     this.#dice = dice;
     this.#parts = { observer: this.#observer, settlement: this.#settlement, compactions, dice };
@@ -53,13 +55,17 @@ export class MixedClients implements Clients {
     return this.#settlement.withOutcome('acknowledged').length;
   }
 
-  async write({ clientAddress }: Machine): Promise<void> {
+  async write(
+    { clientAddress }: PoweredMachine,
+    count = this.#dice.between(120, 500),
+  ): Promise<void> {
     const { history } = this.#observer;
-    const goal = history.last + this.#dice.between(120, 500);
+    const goal = history.last + count;
+    await this.stop();
     this.#watcher = new EtcdClient(clientAddress);
     this.#observer.resume(this.#watcher);
-    for (let count = 0; history.last < goal; count++) {
-      assert.ok(count < MAX_WORKLOADS, 'the writes keep failing');
+    for (let workloads = 0; history.last < goal; workloads++) {
+      assert.ok(workloads < MAX_WORKLOADS, 'the writes keep failing');
       await this.#workload?.stop();
       const unknown = this.#settlement.withOutcome('unknown').length;
       this.#workload = new Workload(`w${++this.#workloads}`, clientAddress, this.#parts);
@@ -79,7 +85,7 @@ export class MixedClients implements Clients {
     this.#observer.check();
   }
 
-  async verify(machines: readonly Machine[]): Promise<void> {
+  async verify(machines: readonly PoweredMachine[]): Promise<void> {
     const clients = machines.map(({ clientAddress }) => new EtcdClient(clientAddress));
     try {
       for (const client of clients) {
@@ -109,10 +115,18 @@ export class MixedClients implements Clients {
 }
 
 class ListingSettlement extends Settlement {
+  leastLeaseSeconds = 0;
   readonly #writes: WriteOperation[] = [];
 
   withOutcome(outcome: Outcome): WriteOperation[] {
     return this.#writes.filter((write) => write.outcome === outcome);
+  }
+
+  /** The workload sends the lease after this. */
+  override addLease(lease: LeaseRecord): void {
+    super.addLease(
+      Object.assign(lease, { ttlSeconds: Math.max(lease.ttlSeconds, this.leastLeaseSeconds) }),
+    );
   }
 
   override add(write: WriteOperation): void {

@@ -1,39 +1,21 @@
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Member } from '../support/member.js';
-import { freePorts } from '../support/ports.js';
+import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import type { Init } from '../../src/proto/wire.js';
+import { EtcdClient, type Method } from '../support/etcd-client.js';
+import type { GrpcCallOptions } from '../support/grpc.js';
+import { endingWithSuite, Machine, type Place } from '../support/machine.js';
 import { type Program, serverUnderTest } from '../support/programs.js';
-import { type FileSystem, LoopDisk } from './loop-disk.js';
+import type { CachedDisk } from './cached-disk.js';
 
 /** A member with a disk of its own. Its logs are beside that disk, one for each run, so no failure takes them. */
-export class Machine {
-  readonly name: string;
-  readonly disk: LoopDisk;
-  readonly dataDirectory: string;
-  readonly clientAddress: string;
-  readonly #ports: { readonly clientPort: number; readonly peerPort: number };
-  #member: Member | undefined;
+export class PoweredMachine extends Machine {
+  readonly disk: CachedDisk;
   #runs = 0;
 
-  static async create(directory: string, name: string, fileSystem: FileSystem): Promise<Machine> {
-    const [clientPort = 0, peerPort = 0] = await freePorts(2);
-    return new Machine(name, new LoopDisk(join(directory, name), fileSystem), clientPort, peerPort);
-  }
-
-  private constructor(name: string, disk: LoopDisk, clientPort: number, peerPort: number) {
-    this.name = name;
+  constructor(place: Place, disk: CachedDisk) {
+    super(place);
     this.disk = disk;
-    this.dataDirectory = join(disk.mountPoint, 'data');
-    this.clientAddress = `127.0.0.1:${clientPort}`;
-    this.#ports = { clientPort, peerPort };
-  }
-
-  get peerUrl(): string {
-    return `http://127.0.0.1:${this.#ports.peerPort}`;
-  }
-
-  get isRunning(): boolean {
-    return this.#member?.isRunning === true;
   }
 
   get logPath(): string {
@@ -42,26 +24,40 @@ export class Machine {
 
   /** Starts kvorum, or else an etcd, whose log is not kept. Resolves when the member serves. */
   start(flags: readonly string[], etcd?: Program): Promise<void> {
-    const { command, leadingArguments, label } = etcd ?? serverUnderTest();
     this.#runs++;
     writeFileSync(this.logPath, '');
-    this.#member = new Member({
-      ...this.#ports,
-      name: this.name,
-      dataDirectory: this.dataDirectory,
+    return this.run({
+      program: endingWithSuite(etcd ?? serverUnderTest()),
       flags: etcd ? flags : [...flags, `--log-outputs=stderr,${this.logPath}`],
-      // A member that outlives the suite would keep its disk mounted.
-      program: {
-        command: 'setpriv',
-        leadingArguments: ['--pdeathsig=KILL', command, ...leadingArguments],
-        label,
-      },
     });
-    return this.#member.start();
   }
 
-  async kill(): Promise<void> {
-    await this.#member?.kill();
+  /** On a new connection, which no earlier failure delays. */
+  async call<Request, Response>(
+    method: Method<Request, Response>,
+    request: NoInfer<Init<Request>>,
+    options: GrpcCallOptions = {},
+  ): Promise<Response> {
+    const client = new EtcdClient(this.clientAddress);
+    return await client.call(method, request, options).finally(() => client.close());
+  }
+
+  async isLeader(): Promise<boolean> {
+    const { leader, header } = await this.call(Maintenance.methods.status, {});
+    return leader === header?.memberId;
+  }
+
+  /** Sends a value through Raft in a branch that is not taken. So it goes into the WAL, and changes no key. */
+  async writeToWal(value: Buffer): Promise<void> {
+    const failure = [{ requestPut: { key: Buffer.from('unused'), value } }];
+    await this.call(KV.methods.txn, { failure });
+  }
+
+  hasInWal(value: Buffer): boolean {
+    const directory = join(this.dataDirectory, 'member', 'wal');
+    return readdirSync(directory).some((name) =>
+      readFileSync(join(directory, name)).includes(value),
+    );
   }
 
   /** The log of the latest run. */
@@ -75,7 +71,7 @@ export class Machine {
 
   /** Whether the process has a file of its data directory open. */
   hasOpenData(): boolean {
-    const descriptors = `/proc/${this.#member?.pid}/fd`;
+    const descriptors = `/proc/${this.member.pid}/fd`;
     try {
       return readdirSync(descriptors).some((name) =>
         readlinkSync(join(descriptors, name)).startsWith(`${this.dataDirectory}/`),

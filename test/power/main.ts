@@ -4,9 +4,9 @@
  *   npm run test:power
  *   npm run test:power -- --file-system xfs --members 3 --only etcd --rounds 5 --seed 7
  *
- * A failure shuts down the file systems of all members without flushing their journals. The loop devices keep every
- * write that has reached them, so a disk that loses its own cache is not covered. The run fails if a phase of
- * phases.ts is never hit, or if a member replaces its store. trial.ts has the steps and the control.
+ * Each member has a disk with a volatile write cache (cached-disk.c). A failure takes what the kernel holds, and a
+ * random part of that cache. The run fails if a phase of phases.ts is never hit, if no cached sector is lost, or if a
+ * member replaces its store. trial.ts has the steps.
  *
  * `--only` takes a name from scenarios.ts. A seed repeats the choices, but not the timing.
  */
@@ -16,10 +16,10 @@ import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeDirectory } from '../support/directories.js';
+import type { FileSystem } from '../support/loop-disk.js';
 import { seed } from '../support/seed.js';
 import { LostWritesError } from './clients.js';
-import { FILE_SYSTEMS, type FileSystem } from './loop-disk.js';
-import { CONTROL, SCENARIOS, type Scenario } from './scenarios.js';
+import { CONTROL, FAULTS, SCENARIOS, type Scenario } from './scenarios.js';
 import { Tally } from './tally.js';
 import { Trial, type TrialOptions } from './trial.js';
 
@@ -39,7 +39,7 @@ const { values: options } = parseArgs({
 });
 const rounds = Number(options.rounds);
 assert.ok(Number.isInteger(rounds) && rounds > 0, '--rounds must be a positive integer');
-const fileSystems = chosen('file-system', FILE_SYSTEMS);
+const fileSystems = chosen<FileSystem>('file-system', ['ext4', 'xfs']);
 const names = chosen('only', [...new Set([...SCENARIOS, CONTROL].map(({ name }) => name))]);
 const isChosen = (scenario: Scenario, size: number): boolean =>
   names.includes(scenario.name) && scenario.sizes.includes(size);
@@ -64,7 +64,11 @@ console.log(`again with --seed ${options.seed}`);
 for (const fileSystem of fileSystems) {
   for (const size of sizes) {
     console.log(`${fileSystem}, ${size === 1 ? 'one member' : `${size} members`}`);
-    await runScenarios(fileSystem, size);
+    const scenarios = SCENARIOS.filter((scenario) => isChosen(scenario, size));
+    for (const title of new Set(scenarios.map(titleOf))) {
+      const group = scenarios.filter((scenario) => titleOf(scenario) === title);
+      await runScenarios(title, group, fileSystem, size);
+    }
     if (isChosen(CONTROL, size)) await runControl(fileSystem, size);
   }
 }
@@ -78,35 +82,43 @@ function chosen<T>(flag: keyof typeof options, choices: readonly T[]): T[] {
   return matching;
 }
 
-async function runScenarios(fileSystem: FileSystem, size: number): Promise<void> {
-  if (!SCENARIOS.some((scenario) => isChosen(scenario, size))) return;
+/** Scenarios with one title share a tally. */
+function titleOf({ name, conditions }: Scenario): string {
+  return conditions ? name : 'usual';
+}
+
+async function runScenarios(
+  title: string,
+  scenarios: readonly Scenario[],
+  fileSystem: FileSystem,
+  size: number,
+): Promise<void> {
   const tally = new Tally();
   for (let round = 0; round < rounds; round++) {
-    for (const [index, scenario] of SCENARIOS.entries()) {
-      if (!isChosen(scenario, size)) continue;
-      const seed = [options.seed, fileSystem, size, round, index].join();
-      await run(scenario, { fileSystem, size, seed, flags: [] }, tally);
+    for (const scenario of scenarios) {
+      const seed = [options.seed, fileSystem, size, round, SCENARIOS.indexOf(scenario)].join();
+      await run(scenario, { fileSystem, size, seed }, tally);
     }
   }
-  for (const line of tally.lines()) console.log(`  ${line}`);
+  console.log(`  ${title}: ${tally.lines().join('\n    ')}`);
   tally.assertComplete();
 }
 
 async function runControl(fileSystem: FileSystem, size: number): Promise<void> {
-  const seed = [options.seed, fileSystem, size].join();
-  // The WAL must reach back to the first start.
-  const wholeWal = '--snapshot-count=1000000';
-  await run(CONTROL, { fileSystem, size, seed, flags: [wholeWal] }, new Tally());
-  console.log('  control with fsync: lost nothing');
-  const flags = [wholeWal, '--unsafe-no-fsync'];
-  try {
-    await run(CONTROL, { fileSystem, size, seed, flags }, new Tally());
-  } catch (error) {
-    if (!(error instanceof LostWritesError)) throw error;
-    current = undefined;
-    return console.log(`  control with --unsafe-no-fsync: ${error.message}`);
+  const trialOptions = { fileSystem, size, seed: [options.seed, fileSystem, size].join() };
+  await run(CONTROL, trialOptions, new Tally());
+  console.log('  control without a fault: lost nothing');
+  for (const { name, fileSystems, conditions } of FAULTS) {
+    if (!fileSystems.includes(fileSystem)) continue;
+    try {
+      await run(CONTROL, { ...trialOptions, ...conditions }, new Tally());
+      assert.fail(`the control with ${name} has lost nothing, so this run proves nothing`);
+    } catch (error) {
+      if (!(error instanceof LostWritesError)) throw error;
+      current = undefined;
+      console.log(`  control with ${name}: ${error.message}`);
+    }
   }
-  assert.fail('the control has lost nothing, so this run proves nothing');
 }
 
 async function run(
@@ -115,7 +127,10 @@ async function run(
   tally: Tally,
 ): Promise<void> {
   current = mkdtempSync(join(root, `${scenario.name}-`));
-  const trial = await Trial.create({ ...trialOptions, directory: current }, tally);
+  const trial = await Trial.create(
+    { ...scenario.conditions, ...trialOptions, directory: current },
+    tally,
+  );
   try {
     await scenario.begin?.(trial);
     for (const phase of scenario.phases) await trial.failDuring(phase);

@@ -9,7 +9,7 @@ import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';
 import { testDataPath } from '../support/repository.js';
 import { until } from '../support/wait.js';
 import { type Clients, LostWritesError } from './clients.js';
-import type { Machine } from './machine.js';
+import type { PoweredMachine } from './machine.js';
 
 const WRITES_BEFORE_FAILURE = 200;
 /** They name the member, or change with time. */
@@ -27,7 +27,7 @@ export class OldDataClients implements Clients {
   #writer: Promise<void> | undefined;
 
   /** Puts the data directory of that commit on the machine. */
-  constructor(commit: string, { disk, dataDirectory }: Machine) {
+  constructor(commit: string, { disk, dataDirectory }: PoweredMachine) {
     const archive = testDataPath('promises', commit, 'data.tar.gz');
     execFileSync('tar', ['-xzf', archive, '-C', disk.mountPoint, 'killed', 'answers.json']);
     renameSync(join(disk.mountPoint, 'killed'), dataDirectory);
@@ -39,7 +39,7 @@ export class OldDataClients implements Clients {
     return this.#keys.length;
   }
 
-  async write({ clientAddress }: Machine): Promise<void> {
+  async write({ clientAddress }: PoweredMachine): Promise<void> {
     const client = new EtcdClient(clientAddress);
     if (this.#recorded.login.length > 0) {
       const root = { name: 'root', password: 'secret' };
@@ -55,7 +55,7 @@ export class OldDataClients implements Clients {
     await this.#writer;
   }
 
-  async verify(machines: readonly Machine[]): Promise<void> {
+  async verify(machines: readonly PoweredMachine[]): Promise<void> {
     for (const machine of machines) {
       for (const [question, expected] of Object.entries(this.#recorded.answers)) {
         const answer = JSON.parse(await this.#etcdctl(machine, `${question} -w json`));
@@ -81,7 +81,7 @@ export class OldDataClients implements Clients {
   }
 
   /** What etcdctl prints, errors included. */
-  async #etcdctl({ clientAddress }: Machine, line: string): Promise<string> {
+  async #etcdctl({ clientAddress }: PoweredMachine, line: string): Promise<string> {
     let output = '';
     const write = (text: string | Uint8Array): void => {
       output += Buffer.from(text).toString();

@@ -1,18 +1,18 @@
 /** The phases that power failures are aimed at, and the evidence that a failure has hit one. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { backendDirectory, METADATA_DIRECTORY } from '../../src/base/layout.js';
-import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { FORMAT_KEY } from '../../src/storage/backend/buckets.js';
 import { DATA_FORMAT } from '../../src/storage/backend/format.js';
 import { decodeNumber } from '../../src/storage/backend/numbers.js';
 import { removeDirectory } from '../support/directories.js';
-import { EtcdClient } from '../support/etcd-client.js';
 import type { GrpcCallOptions } from '../support/grpc.js';
 import { until, waitUntil } from '../support/wait.js';
-import type { Machine } from './machine.js';
+import type { PoweredMachine } from './machine.js';
 
 export interface Phase {
   /** Whether it is part of a start. Otherwise the members serve, and clients write. */
@@ -20,15 +20,21 @@ export interface Phase {
   /** The power fails at a random moment within this time after `begin`. */
   readonly windowMs: number;
   /** Resolves when the machine has entered the phase, or cannot enter it any more. */
-  begin(machine: Machine, login: GrpcCallOptions): Promise<void>;
+  begin(machine: PoweredMachine, login: GrpcCallOptions): Promise<void>;
   /** After the failure and the remount: whether the machine had entered the phase, and had not left it. */
-  wasHit(machine: Machine): boolean | Promise<boolean>;
+  wasHit(machine: PoweredMachine, others: readonly PoweredMachine[]): boolean | Promise<boolean>;
 }
 
 const READY = 'ready to serve client requests';
 const TAKE_OVER = '"plan":"take-over"';
 const NEW_SEGMENT = 'created a new WAL segment';
 const DEFRAGMENTED = 'finished defragment';
+const DISK_FULL = 'the disk is full';
+/** Too little for puts, but enough for deletions and compactions. */
+const FULL_DISK_FREE_BYTES = 20 << 20;
+
+/** The last write that a member with a slow disk has acknowledged before the power failed. */
+let lastAnswered = Buffer.alloc(0);
 
 const start: Phase = {
   isInStart: true,
@@ -77,44 +83,62 @@ export const PHASES = {
     begin: fillSegment,
     wasHit: (machine) => machine.hasLogged(NEW_SEGMENT),
   },
+  'full disk': {
+    isInStart: false,
+    windowMs: 500,
+    begin: fillDisk,
+    wasHit: (machine) => machine.hasLogged(DISK_FULL),
+  },
+  'answers ahead of the disk': {
+    isInStart: false,
+    windowMs: 20,
+    begin: (machine) => {
+      lastAnswered = Buffer.from(randomUUID());
+      return machine.writeToWal(lastAnswered);
+    },
+    wasHit: (machine, others) =>
+      !machine.hasInWal(lastAnswered) && others.every((other) => other.hasInWal(lastAnswered)),
+  },
   writes: { isInStart: false, windowMs: 500, begin: async () => {}, wasHit: () => true },
 } as const satisfies Record<string, Phase>;
 
 export type PhaseName = keyof typeof PHASES;
 
-function untilInStart(machine: Machine, hasBegun: () => boolean): Promise<void> {
-  return until(() => hasBegun() || machine.hasLogged(READY) || !machine.isRunning);
+function untilInStart(machine: PoweredMachine, hasBegun: () => boolean): Promise<void> {
+  return until(() => hasBegun() || machine.hasLogged(READY) || !machine.member.isRunning);
 }
 
-async function beginDefragmentation(machine: Machine, login: GrpcCallOptions): Promise<void> {
-  const client = new EtcdClient(machine.clientAddress);
+async function beginDefragmentation(
+  machine: PoweredMachine,
+  login: GrpcCallOptions,
+): Promise<void> {
   // The power failure usually takes the answer.
-  void client
-    .call(Maintenance.methods.defragment, {}, login)
-    .catch(() => {})
-    .finally(() => client.close());
+  machine.call(Maintenance.methods.defragment, {}, login).catch(() => {});
   await waitUntil(`${machine.name} to defragment`, async () => {
     const metrics = await (await fetch(`http://${machine.clientAddress}/metrics`)).text();
     return /^etcd_disk_defrag_inflight 1$/m.test(metrics) || machine.hasLogged(DEFRAGMENTED);
   });
 }
 
-/** The clients would take minutes to fill a segment. A branch that is not taken fills it, and changes no key. */
-async function fillSegment(machine: Machine): Promise<void> {
-  const client = new EtcdClient(machine.clientAddress);
-  const failure = [{ requestPut: { key: Buffer.from('filler'), value: Buffer.alloc(1 << 20, 1) } }];
-  try {
-    for (let mebibytes = 0; !machine.hasLogged(NEW_SEGMENT); mebibytes++) {
-      assert.ok(mebibytes < 200, `${machine.name} begins no new segment`);
-      await client.call(KV.methods.txn, { failure });
-    }
-  } finally {
-    client.close();
+/** The clients would take minutes to fill a segment. */
+async function fillSegment(machine: PoweredMachine): Promise<void> {
+  const count = (): number => machine.readLog().split(NEW_SEGMENT).length;
+  for (let mebibytes = 0, before = count(); count() === before; mebibytes++) {
+    assert.ok(mebibytes < 200, `${machine.name} begins no new segment`);
+    await machine.writeToWal(Buffer.alloc(1 << 20, 1));
   }
 }
 
+/** Another program takes the space, and also what the member frees. */
+async function fillDisk(machine: PoweredMachine): Promise<void> {
+  await waitUntil(`${machine.name} to find its disk full`, () => {
+    machine.disk.take(Math.max(1, machine.disk.readFreeBytes() - FULL_DISK_FREE_BYTES));
+    return machine.hasLogged(DISK_FULL);
+  });
+}
+
 /** Reads a copy, because LevelDB recovers what it opens, and that is left to the member. */
-async function storedFormat({ dataDirectory, disk }: Machine): Promise<number> {
+async function storedFormat({ dataDirectory, disk }: PoweredMachine): Promise<number> {
   const copy = `${disk.mountPoint}-backend`;
   cpSync(backendDirectory(dataDirectory), copy, { recursive: true });
   const level = new ClassicLevel<Buffer, Buffer>(copy, {

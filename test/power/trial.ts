@@ -1,13 +1,18 @@
 import assert from 'node:assert/strict';
 import { cpSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { backendDirectory } from '../../src/base/layout.js';
+import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { Dice } from '../support/dice.js';
 import { removeDirectory } from '../support/directories.js';
+import type { FileSystem } from '../support/loop-disk.js';
+import { freePlace, initialClusterFlag } from '../support/machine.js';
 import { oracleServer, type Program } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
+import { CachedDisk } from './cached-disk.js';
 import { type Clients, MixedClients } from './clients.js';
-import type { FileSystem } from './loop-disk.js';
-import { Machine } from './machine.js';
+import { PoweredMachine } from './machine.js';
 import { OldDataClients } from './old-data.js';
 import { PHASES, type Phase, type PhaseName } from './phases.js';
 import type { Tally } from './tally.js';
@@ -16,15 +21,32 @@ import type { Tally } from './tally.js';
 const FLAGS = ['--snapshot-count=100', '--snapshot-catchup-entries=50', '--max-wals=1'];
 /** Members outlive their disks by this time: they must acknowledge nothing more, and their logs get written. */
 const AFTERLIFE_MS = 500;
+/** Each failure of a disk draws the chance of its cached sectors from these. */
+const SURVIVING_PERCENTS = [0, 20, 50, 80, 95];
+const SLOW_FLUSH_MS = 300;
+/** Between failures of single members. Each write may then have to wait for the slow disk. */
+const FEW_WRITES = 30;
 
-export interface TrialOptions {
+/** How a trial differs from the usual one. */
+export interface Conditions {
+  /** More flags of kvorum. */
+  readonly flags?: readonly string[];
+  /** Of each disk, at first. */
+  readonly freeBytes?: number;
+  /** Once the members serve, this one's disk becomes slow. Clients write through it, and phases are aimed at it. */
+  readonly slowDiskAt?: 'leader' | 'follower';
+  /** After the first mount. */
+  readonly mountOptions?: readonly string[];
+  /** A failure takes the whole cache. */
+  readonly losesWholeCache?: true;
+}
+
+export interface TrialOptions extends Conditions {
   /** An empty directory for images, mount points and logs. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly size: number;
   readonly seed: string;
-  /** More flags of kvorum. */
-  readonly flags: readonly string[];
 }
 
 /**
@@ -32,38 +54,47 @@ export interface TrialOptions {
  *
  * 1. The members start. Unless the failure is aimed at the start, their data is verified, and clients write.
  * 2. One member enters the phase, and a random time passes.
- * 3. All file systems are shut down.
+ * 3. The power of all disks fails, each in its next flush.
  * 4. The processes are killed, and the file systems are mounted again.
  */
 export class Trial {
-  readonly #machines: readonly Machine[];
-  readonly #flags: readonly string[];
+  readonly #machines: readonly PoweredMachine[];
+  readonly #conditions: Conditions;
   readonly #tally: Tally;
   /** The clients have dice of their own, because the number of their throws depends on timing. */
   readonly #dice: Dice;
   #clients: Clients;
 
   static async create(options: TrialOptions, tally: Tally): Promise<Trial> {
-    const machines: Machine[] = [];
+    const machines: PoweredMachine[] = [];
     for (let number = 1; number <= options.size; number++) {
-      machines.push(await Machine.create(options.directory, `m${number}`, options.fileSystem));
+      const name = `m${number}`;
+      const dice = new Dice(`${options.seed},${name}`);
+      const disk = new CachedDisk(join(options.directory, name), options.fileSystem, dice);
+      await disk.powerOn();
+      if (options.freeBytes) disk.shrinkTo(options.freeBytes);
+      disk.sync();
+      machines.push(new PoweredMachine(await freePlace(name, disk.dataDirectory), disk));
     }
     return new Trial(options, machines, tally);
   }
 
-  private constructor({ seed, flags }: TrialOptions, machines: readonly Machine[], tally: Tally) {
+  private constructor(options: TrialOptions, machines: readonly PoweredMachine[], tally: Tally) {
     this.#machines = machines;
-    this.#flags = [...FLAGS, ...flags];
+    this.#conditions = options;
     this.#tally = tally;
-    this.#dice = new Dice(seed);
-    this.#clients = new MixedClients(new Dice(this.#dice.below(2 ** 31)));
+    this.#dice = new Dice(options.seed);
+    this.#clients = new MixedClients(
+      new Dice(this.#dice.below(2 ** 31)),
+      options.slowDiskAt !== undefined,
+    );
   }
 
   /** Leaves the data of a real etcd that was killed under load. */
   async beginWithEtcd(): Promise<void> {
     const etcd = oracleServer();
     assert.ok(etcd, 'there is no etcd');
-    await this.#start(['--snapshot-count=100'], etcd);
+    await this.#start(this.#machines, etcd);
     await this.#clients.write(this.#dice.oneOf(this.#machines));
     await this.#kill();
   }
@@ -83,7 +114,7 @@ export class Trial {
     await this.#kill();
     for (const { dataDirectory, disk } of this.#machines) {
       cpSync(backendDirectory(dataDirectory), `${dataDirectory}.first`, { recursive: true });
-      disk.sync();
+      await disk.powerOn(this.#conditions.mountOptions);
     }
     await this.failDuring('writes');
     for (const { dataDirectory } of this.#machines) {
@@ -92,9 +123,10 @@ export class Trial {
     }
   }
 
-  async failDuring(name: PhaseName): Promise<void> {
+  /** With `isOneAtATime`, the members first lose their power one after the other. */
+  async failDuring(name: PhaseName, isOneAtATime = false): Promise<void> {
     const phase: Phase = PHASES[name];
-    const target = this.#dice.oneOf(this.#machines);
+    let target = this.#dice.oneOf(this.#machines);
     const started = this.#start();
     if (phase.isInStart) {
       // The failure ends these starts. One that ends earlier is noticed below.
@@ -102,20 +134,20 @@ export class Trial {
     } else {
       await started;
       await this.#clients.verify(this.#machines);
+      const slow = await this.#slowDown();
       await this.#clients.write(this.#dice.oneOf(this.#machines));
+      if (slow) await this.#clients.write(slow);
+      target = slow ?? target;
+      if (isOneAtATime) await this.#failOneAtATime(target);
     }
+    // A slow leader that has handed over would only repeat the scenario of the follower.
+    const hasRole =
+      phase.isInStart || this.#conditions.slowDiskAt !== 'leader' || (await target.isLeader());
     await phase.begin(target, this.#clients.login);
     // Aim early until the phase has been hit: a fast machine leaves it before the window ends.
     await delay(this.#dice.below(phase.windowMs) / (this.#tally.hasHit(name) ? 1 : 10));
-    this.#assertRunning();
-    await Promise.all(this.#machines.map(({ disk }) => disk.shutDown()));
-    await delay(AFTERLIFE_MS);
-    await this.#kill();
-    for (const machine of this.#machines) {
-      this.#tally.noteRun(machine);
-      await machine.disk.remount();
-    }
-    this.#tally.noteFailure(name, await phase.wasHit(target));
+    await this.#cutPower(this.#machines);
+    this.#tally.noteFailure(name, hasRole && (await phase.wasHit(target, this.#allBut(target))));
   }
 
   /** Verifies what the last failure has left. */
@@ -133,20 +165,75 @@ export class Trial {
     for (const { disk } of this.#machines) await disk.remove();
   }
 
-  async #start(flags = this.#flags, etcd?: Program): Promise<void> {
-    const cluster = this.#machines.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-    const allFlags = [...flags, `--initial-cluster=${cluster}`];
-    await Promise.all(this.#machines.map((machine) => machine.start(allFlags, etcd)));
+  /** Returns the machine whose disk is now slow, if there is to be one. */
+  async #slowDown(): Promise<PoweredMachine | undefined> {
+    const role = this.#conditions.slowDiskAt;
+    if (role === undefined) return undefined;
+    const leader = await waitUntil('a leader', async () => {
+      const leads = await Promise.all(this.#machines.map((machine) => machine.isLeader()));
+      return this.#machines[leads.indexOf(true)];
+    });
+    const slow = role === 'leader' ? leader : this.#dice.oneOf(this.#allBut(leader));
+    slow.disk.slowDown(SLOW_FLUSH_MS);
+    return slow;
   }
 
-  async #kill(): Promise<void> {
-    await Promise.all(this.#machines.map((machine) => machine.kill()));
+  /**
+   * The slow member fails first, while it has answered more than its disk has. While another one is down, every quorum
+   * needs the slow disk. A member that is back must not serve an earlier revision than it did, even in a serializable read.
+   */
+  async #failOneAtATime(slow: PoweredMachine): Promise<void> {
+    const request = { key: Buffer.from('any'), serializable: true };
+    for (const machine of [slow, ...this.#allBut(slow)]) {
+      const revision = async () =>
+        (await machine.call(KV.methods.range, request)).header?.revision ?? 0;
+      const before = await revision();
+      await this.#cutPower([machine]);
+      this.#tally.noteSingleFailure();
+      await this.#clients.write(
+        machine === slow ? this.#dice.oneOf(this.#allBut(slow)) : slow,
+        FEW_WRITES,
+      );
+      // The log is so short that under writes, on a busy machine, it would need one snapshot after the other.
+      await this.#clients.stop();
+      await this.#start([machine]);
+      assert.ok((await revision()) >= before, `${machine.name} is back before revision ${before}`);
+      slow.disk.slowDown(SLOW_FLUSH_MS);
+      await this.#clients.write(slow, FEW_WRITES);
+    }
+  }
+
+  /** Steps 3 and 4. */
+  async #cutPower(machines: readonly PoweredMachine[]): Promise<void> {
+    for (const machine of this.#machines) {
+      assert.ok(machine.member.isRunning, `${machine.name} ended by itself:\n${machine.readLog()}`);
+    }
+    const { losesWholeCache, mountOptions } = this.#conditions;
+    // Until sectors have been lost, none survives: a flush often has only one or two.
+    const percents = losesWholeCache || !this.#tally.hasLostSectors ? [0] : SURVIVING_PERCENTS;
+    const outages = machines.map(({ disk }) => disk.cutPower(this.#dice.oneOf(percents)));
+    for (const outage of await Promise.all(outages)) this.#tally.noteOutage(outage);
+    await delay(AFTERLIFE_MS);
+    await this.#kill(machines);
+    for (const machine of machines) {
+      this.#tally.noteRun(machine);
+      await machine.disk.powerOn(mountOptions);
+      machine.disk.giveBack();
+    }
+  }
+
+  async #start(machines = this.#machines, etcd?: Program): Promise<void> {
+    const flags = etcd ? ['--snapshot-count=100'] : [...FLAGS, ...(this.#conditions.flags ?? [])];
+    flags.push(initialClusterFlag(this.#machines));
+    await Promise.all(machines.map((machine) => machine.start(flags, etcd)));
+  }
+
+  async #kill(machines = this.#machines): Promise<void> {
+    await Promise.all(machines.map((machine) => machine.kill()));
     await this.#clients.stop();
   }
 
-  #assertRunning(): void {
-    for (const machine of this.#machines) {
-      assert.ok(machine.isRunning, `${machine.name} ended by itself:\n${machine.readLog()}`);
-    }
+  #allBut(machine: PoweredMachine): PoweredMachine[] {
+    return this.#machines.filter((other) => other !== machine);
   }
 }
