@@ -11,7 +11,7 @@ import { GrpcError } from '../support/grpc.js';
 import { waitUntil } from '../support/wait.js';
 import { ClusterLoad } from './cluster-load.js';
 import { clusterSizes, MIB } from './limits.js';
-import { Machine } from './machine.js';
+import { SmallMachine } from './machine.js';
 import type { SoakOptions } from './soak.js';
 
 const MINUTE_MS = 60_000;
@@ -36,7 +36,7 @@ type Kind = (typeof KINDS)[number];
 
 /** A member as its clients see it. The counts are those of the current minute. */
 interface Site {
-  readonly machine: Machine;
+  readonly machine: SmallMachine;
   readonly client: EtcdClient;
   readonly done: Map<Kind, number>;
   readonly failed: Map<Kind, number>;
@@ -61,7 +61,7 @@ function serviceOf({ machine }: Site): { leaves: number; isOut: boolean } {
 
 /** Three unequal members, whose clients write faster than space is freed. Nobody restarts one, or disarms an alarm. */
 export class ClusterSoak {
-  readonly machines: readonly Machine[];
+  readonly machines: readonly SmallMachine[];
   /** Set by {@link remove}. */
   summary = '';
   readonly #options: SoakOptions;
@@ -81,7 +81,7 @@ export class ClusterSoak {
     this.#load = new ClusterLoad(options.liveBytes, new Dice(`requests ${options.seed}`));
     this.machines = clusterSizes(options.liveBytes).map(
       (sizes, index) =>
-        new Machine(options.directory, {
+        new SmallMachine(options.directory, {
           ...sizes,
           name: `m${index + 1}`,
           clientPort: 2379 + 10 * index,

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { endingWithSuite } from '../support/machine.js';
 import type { Program } from '../support/programs.js';
 
 const ROOT = '/sys/fs/cgroup';
@@ -31,14 +32,14 @@ export class Container {
     }
   }
 
-  /** The program, started inside. It ends with this process, or it would keep the volume mounted. */
+  /** The program, started inside. It ends with this process. */
   around({ command, leadingArguments, label }: Program): Program {
-    const enter = ['sh', '-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', this.#path];
-    return {
-      command: 'setpriv',
-      leadingArguments: ['--pdeathsig=KILL', ...enter, command, ...leadingArguments],
+    const enter = ['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', this.#path];
+    return endingWithSuite({
+      command: 'sh',
+      leadingArguments: [...enter, command, ...leadingArguments],
       label,
-    };
+    });
   }
 
   countKillsForMemory(): number {

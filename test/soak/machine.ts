@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
-import { Member } from '../support/member.js';
+import { Machine } from '../support/machine.js';
 import { Container } from './container.js';
 import { MIB } from './limits.js';
 import { Volume } from './volume.js';
@@ -16,7 +16,7 @@ const FULL_DISK_BYTES = MIB;
 const FAILURE_LINE =
   /^.*(?:"level":"(?:error|fatal|panic)"|failed to (?:free|defragment|purge)|no space left).*$/im;
 
-export interface MachineOptions {
+interface MachineOptions {
   readonly name: string;
   /** The next port is for peers. The network namespace is the soak's own, so any port is free. */
   readonly clientPort: number;
@@ -28,7 +28,7 @@ export interface MachineOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-export interface StartOptions {
+interface StartOptions {
   /** The directory with `etcd`. */
   readonly bin: string;
   readonly flags: readonly string[];
@@ -42,9 +42,8 @@ export interface Peaks {
 }
 
 /** A member in its container and on its volume. It watches the limits that hold at every moment. */
-export class Machine {
+export class SmallMachine extends Machine {
   readonly options: MachineOptions;
-  readonly clientAddress: string;
   readonly volume: Volume;
   /** Rejects when a limit is broken, or the member ends by itself. */
   readonly failure: Promise<never>;
@@ -53,7 +52,6 @@ export class Machine {
   readonly #container: Container;
   readonly #poller: NodeJS.Timeout;
   #fail: (error: unknown) => void = () => {};
-  #member: Member | undefined;
   #isEnded = true;
   #isRemoved = false;
   #peaks: Peaks = { memoryBytes: 0, storeBytes: 0, leastFreeBytes: Infinity };
@@ -61,10 +59,12 @@ export class Machine {
   #runCpuMs = 0;
 
   constructor(directory: string, options: MachineOptions) {
+    const { name, clientPort } = options;
+    const volume = new Volume(join(directory, name), options.volumeBytes);
+    super({ name, clientPort, peerPort: clientPort + 1, dataDirectory: volume.dataDirectory });
     this.options = options;
-    this.clientAddress = `127.0.0.1:${options.clientPort}`;
     this.logPath = join(directory, `${options.name}.log`);
-    this.volume = new Volume(join(directory, options.name), options.volumeBytes);
+    this.volume = volume;
     this.#container = new Container(options.name, options.memoryBytes);
     this.failure = new Promise((_, reject) => {
       this.#fail = reject;
@@ -84,31 +84,28 @@ export class Machine {
 
   /** Resolves when the member serves, or when the soak has killed it. */
   async start({ bin, flags }: StartOptions): Promise<void> {
-    await this.#member?.waitForExit();
+    await this.member.waitForExit();
     assert.ok(!this.#isRemoved, 'the machine is removed');
     // What an earlier version logs is not under test.
-    if (this.#member?.program.label === bin) this.assertQuietLog();
+    if (this.member.program.label === bin) this.assertQuietLog();
     writeFileSync(this.logPath, '');
     const program = { command: join(bin, 'etcd'), leadingArguments: [], label: bin };
-    const { name, clientPort, maxWals, environment = {} } = this.options;
-    const member = new Member({
-      name,
-      clientPort,
-      peerPort: clientPort + 1,
-      program: this.#container.around(program),
-      dataDirectory: this.volume.dataDirectory,
-      readyTimeoutMs: START_PATIENCE_MS,
-      environment,
-      flags: [
-        ...[`--max-wals=${maxWals}`, '--max-txn-ops=1000'],
-        ...[`--log-outputs=stderr,${this.logPath}`, ...flags],
-      ],
-    });
-    this.#member = member;
+    const { maxWals, environment = {} } = this.options;
     this.#isEnded = false;
     this.#earlierCpuMs = this.cpuMs;
     this.#runCpuMs = 0;
-    const started = member.start();
+    const started = this.run({
+      program: this.#container.around(program),
+      readyTimeoutMs: START_PATIENCE_MS,
+      environment,
+      flags: [
+        `--max-wals=${maxWals}`,
+        '--max-txn-ops=1000',
+        `--log-outputs=stderr,${this.logPath}`,
+        ...flags,
+      ],
+    });
+    const { member } = this;
     void member.waitForExit().then(({ code, signal }) => {
       if (this.#container.countKillsForMemory() > 0) {
         this.#fail(new Error('the member was killed for lack of memory'));
@@ -123,14 +120,14 @@ export class Machine {
     this.#poll();
   }
 
-  async kill(): Promise<void> {
+  override kill(): Promise<void> {
     this.#isEnded = true;
-    await this.#member?.kill();
+    return super.kill();
   }
 
-  async stop(): Promise<void> {
+  override stop(): Promise<void> {
     this.#isEnded = true;
-    assert.notEqual((await this.#member?.stop())?.signal, 'SIGKILL', 'the member does not stop');
+    return super.stop();
   }
 
   takePeaks(): Peaks {
@@ -183,7 +180,7 @@ export class Machine {
 
   /** Empty if the process has ended. */
   #readProc(name: string): string {
-    const pid = this.#member?.pid;
+    const pid = this.member.pid;
     try {
       return pid === undefined ? '' : readFileSync(`/proc/${pid}/${name}`, 'utf8');
     } catch (error) {

@@ -4,7 +4,7 @@ import type { Dice } from '../support/dice.js';
 import { type EtcdClient, prefixEnd } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { INDEX_QUOTA_BYTES, MIB, WRITE_BYTES_PER_SECOND } from './limits.js';
-import type { Machine } from './machine.js';
+import type { SmallMachine } from './machine.js';
 import {
   bytesOf,
   type Cost,
@@ -27,8 +27,8 @@ const LARGE_DELETION_KEYS = 10_000;
 /** LevelDB writes a tombstone to its log, and then to a table. */
 const MAX_TOMBSTONE_WRITE_BYTES = 80;
 
-export interface OperationsDependencies {
-  readonly machine: Machine;
+interface OperationsDependencies {
+  readonly machine: SmallMachine;
   readonly supervisor: Supervisor;
   readonly model: Model;
   readonly dice: Dice;
@@ -37,7 +37,7 @@ export interface OperationsDependencies {
 /** What the load can do. Each operation survives kills, updates the model, and stays within the quotas. */
 export class Operations {
   readonly #liveBytes: number;
-  readonly #machine: Machine;
+  readonly #machine: SmallMachine;
   readonly #supervisor: Supervisor;
   readonly #model: Model;
   readonly #dice: Dice;

@@ -13,7 +13,7 @@ import {
   settledTableBytes,
   volumeBytes,
 } from './limits.js';
-import { Machine } from './machine.js';
+import { SmallMachine } from './machine.js';
 import { Model } from './model.js';
 import { Operations } from './operations.js';
 import { type Shape, Shapes } from './shapes.js';
@@ -41,7 +41,7 @@ const REST_MS = 13_000;
  */
 export class Soak {
   readonly #options: SoakOptions;
-  readonly #machine: Machine;
+  readonly #machine: SmallMachine;
   readonly #model = new Model();
   readonly #supervisor: Supervisor;
   readonly #operations: Operations;
@@ -52,7 +52,7 @@ export class Soak {
 
   constructor(options: SoakOptions) {
     const { directory, liveBytes, seed } = options;
-    const machine = new Machine(directory, {
+    const machine = new SmallMachine(directory, {
       name: 'member',
       clientPort: 2379,
       memoryBytes: CONTAINER_BYTES,
@@ -76,7 +76,7 @@ export class Soak {
     this.#shapes = new Shapes(liveBytes, this.#operations, model, dice);
   }
 
-  get machines(): readonly Machine[] {
+  get machines(): readonly SmallMachine[] {
     return [this.#machine];
   }
 

@@ -5,11 +5,11 @@ import type { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { waitUntil } from '../support/wait.js';
-import type { Machine } from './machine.js';
+import type { SmallMachine } from './machine.js';
 import type { Model } from './model.js';
 import { verify } from './verify.js';
 
-export const TARGETS = ['writes', 'deletion', 'expiry', 'compaction', 'defrag', 'start'] as const;
+const TARGETS = ['writes', 'deletion', 'expiry', 'compaction', 'defrag', 'start'] as const;
 export type Target = (typeof TARGETS)[number];
 
 /** The time from a start to the kill that is aimed at nothing. */
@@ -28,7 +28,7 @@ export interface StartCost {
 }
 
 /** One request, and how to learn its fate if the member is killed before it answers. */
-export interface Step {
+interface Step {
   send(client: EtcdClient): Promise<void>;
   /** Whether it has taken effect. If so, this updates the model as `send` does. */
   settle?(client: EtcdClient): Promise<boolean>;
@@ -41,7 +41,7 @@ export class Supervisor {
   activity: Target = 'writes';
   /** Requests that took effect, but too late for their answer. That depends on the machine, so it is no failure. */
   lateRequests = 0;
-  readonly #machine: Machine;
+  readonly #machine: SmallMachine;
   readonly #model: Model;
   readonly #dice: Dice;
   readonly #timers = new Set<NodeJS.Timeout>();
@@ -51,7 +51,7 @@ export class Supervisor {
   #lastStartMs = 1000;
   #starts = 0;
 
-  constructor(machine: Machine, model: Model, dice: Dice) {
+  constructor(machine: SmallMachine, model: Model, dice: Dice) {
     this.#machine = machine;
     this.#model = model;
     this.#dice = dice;

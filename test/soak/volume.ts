@@ -1,15 +1,7 @@
-import { execFileSync } from 'node:child_process';
-import {
-  type FSWatcher,
-  mkdirSync,
-  readdirSync,
-  rmSync,
-  statfsSync,
-  statSync,
-  watch,
-} from 'node:fs';
+import { type FSWatcher, readdirSync, statSync, watch } from 'node:fs';
 import { basename, join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
+import { LoopDisk } from '../support/loop-disk.js';
 import { MIB } from './limits.js';
 
 /** The files of the data directory, without the WAL. */
@@ -27,49 +19,22 @@ interface File {
 }
 
 /** An ext4 on a loop device. On a tmpfs, the files would count as the member's memory. */
-export class Volume {
-  readonly dataDirectory: string;
-  readonly imagePath: string;
-  readonly #mountPoint: string;
+export class Volume extends LoopDisk {
   readonly #sizeBytes: number;
   readonly #watchers: FSWatcher[] = [];
   #tablesMade = 0;
-  #takenBytes = 0;
 
-  /** Exactly `sizeBytes` are free at first. The image is `${mountPoint}.img`. */
+  /** Exactly `sizeBytes` are free at first. */
   constructor(mountPoint: string, sizeBytes: number) {
-    const image = `${mountPoint}.img`;
-    this.imagePath = image;
-    this.#mountPoint = mountPoint;
+    super(mountPoint, 'ext4', Math.ceil((1.2 * sizeBytes) / MIB) + 64);
     this.#sizeBytes = sizeBytes;
-    this.dataDirectory = join(mountPoint, 'data');
-    mkdirSync(mountPoint);
-    run('truncate', `--size=${Math.ceil((1.2 * sizeBytes) / MIB) + 64}M`, image);
-    run('mkfs.ext4', '-q', '-m0', '-b4096', image);
-    run('mount', '-o', 'loop', image, mountPoint);
-    const surplusBytes = Math.floor(this.readFreeBytes() - sizeBytes);
-    run('fallocate', `--length=${surplusBytes}`, join(mountPoint, 'surplus'));
+    this.mount();
+    this.shrinkTo(sizeBytes);
   }
 
   /** In both LevelDBs, since {@link countTables}. */
   get tablesMade(): number {
     return this.#tablesMade;
-  }
-
-  readFreeBytes(): number {
-    const { bavail, bsize } = statfsSync(this.#mountPoint);
-    return bavail * bsize;
-  }
-
-  /** Takes more space, as another program would. */
-  take(sizeBytes: number): void {
-    this.#takenBytes += sizeBytes;
-    run('fallocate', `--length=${this.#takenBytes}`, join(this.#mountPoint, 'taken'));
-  }
-
-  giveBack(): void {
-    this.#takenBytes = 0;
-    rmSync(join(this.#mountPoint, 'taken'), { force: true });
   }
 
   /** What all but the WAL takes, with deleted files that are still open. It is cheap enough to be polled. */
@@ -105,15 +70,10 @@ export class Volume {
     }
   }
 
-  /** No process may have a file open. */
-  unmount(): void {
+  override unmount(): void {
     for (const watcher of this.#watchers) watcher.close();
-    run('umount', this.#mountPoint);
+    super.unmount();
   }
-}
-
-function run(command: string, ...args: string[]): void {
-  execFileSync(command, args, { stdio: 'pipe' });
 }
 
 const sum = (files: readonly File[]): number =>
