@@ -11,6 +11,7 @@ import { RunningCommand } from '../support/command.js';
 import { Dice } from '../support/dice.js';
 import { removeDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { Ledger } from '../support/ledger.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -21,7 +22,6 @@ const ROUNDS = sized({ quick: 1, full: 2, long: 30 });
 const ETCDCTL = join(repositoryRoot, 'bin', 'etcdctl');
 const WRITERS = 4;
 const dice = new Dice(seed);
-const CALL_TIMEOUT_MS = 3000;
 
 async function startThree(context: TestContext): Promise<Member[]> {
   const ports = await freePorts(3);
@@ -37,36 +37,11 @@ async function startThree(context: TestContext): Promise<Member[]> {
   );
 }
 
-/** Counts up in a key of its own, through whichever member answers, and knows the last number acknowledged. */
-class Writer {
-  acknowledged = 0;
-  readonly key: string;
-  readonly #members: readonly Member[];
-  #next = 0;
-
-  constructor(key: string, members: readonly Member[]) {
-    this.key = key;
-    this.#members = members;
-  }
-
-  async writeUntil(isOver: () => boolean): Promise<void> {
-    for (let number = 1; !isOver(); number++) {
-      const member = this.#members[this.#next % this.#members.length];
-      assert.ok(member !== undefined);
-      const client = new EtcdClient(member.clientAddress);
-      try {
-        for (; !isOver(); number++) {
-          await client.put(this.key, String(number), { timeoutMs: CALL_TIMEOUT_MS });
-          this.acknowledged = number;
-        }
-      } catch {
-        this.#next++;
-        await delay(20);
-      } finally {
-        client.close();
-      }
-    }
-  }
+/** Writers go on trying a member that is lost, until its successor serves. */
+function voterOf(context: TestContext, member: Member) {
+  const client = new EtcdClient(member.clientAddress);
+  context.after(() => client.close());
+  return { member, client, name: member.name, isServing: true };
 }
 
 /** The one command, and a member started with what it prints. */
@@ -88,32 +63,27 @@ async function replace(context: TestContext, lost: Member, asked: Member): Promi
 
 test(`${ROUNDS} machines are lost under load and replaced, and no write with them`, async (context) => {
   context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
-  const members = await startThree(context);
-  let isOver = false;
-  const writers = Array.from({ length: WRITERS }, (_, index) => new Writer(`w${index}`, members));
-  const writing = writers.map((writer) => writer.writeUntil(() => isOver));
+  const voters = (await startThree(context)).map((member) => voterOf(context, member));
+  // The writers have dice of their own, because the number of their throws depends on timing.
+  const ledger = new Ledger({ voters }, new Dice(seed + 1), WRITERS);
+  context.after(() => ledger.stop());
   for (let round = 0; round < ROUNDS; round++) {
     await delay(dice.below(1000));
-    const place = dice.below(members.length);
-    const [lost, asked] = [members[place], members[(place + 1) % members.length]];
+    const place = dice.below(voters.length);
+    const [lost, asked] = [voters[place]?.member, voters[(place + 1) % voters.length]?.member];
     assert.ok(lost !== undefined && asked !== undefined);
     await lost.kill();
     removeDirectory(lost.dataDirectory);
-    members[place] = await replace(context, lost, asked);
+    voters[place] = voterOf(context, await replace(context, lost, asked));
+    await ledger.progress(10 * WRITERS);
   }
-  isOver = true;
-  await Promise.all(writing);
+  await ledger.stop();
 
+  const revision = BigInt((await voters[0]?.client.put('hashed', 'now')) ?? 0);
   const hashes = new Set<number>();
-  for (const { clientAddress } of members) {
-    const client = new EtcdClient(clientAddress);
-    for (const { key, acknowledged } of writers) {
-      const found = Number((await client.get(key))?.value.toString());
-      assert.ok(found >= acknowledged, `${key} is ${found}, acknowledged was ${acknowledged}`);
-      assert.ok(acknowledged > ROUNDS);
-    }
-    hashes.add((await client.call(Maintenance.methods.hashKv, {})).hash);
-    client.close();
+  for (const voter of voters) {
+    await ledger.verify(voter);
+    hashes.add((await voter.client.call(Maintenance.methods.hashKv, { revision })).hash);
   }
   assert.equal(hashes.size, 1);
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { isOpenOutcome, type Writable } from './ledger.js';
+import { isOpenOutcome, type Writable } from '../support/ledger.js';
 
 const INTERVAL_MS = 20;
 /** Of one member. More than it collects until a request times out, so the bound holds only a member that hangs. */

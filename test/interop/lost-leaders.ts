@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
+import type { Writable } from '../support/ledger.js';
 import { waitUntil } from '../support/wait.js';
 import { CountedWrites } from './counted-writes.js';
-import type { Writable } from './ledger.js';
 
 /** How many puts each member acknowledges before the loss, after it, and after the leader's return. */
 const WRITES_PER_PHASE = 25;
 
-export type Losable = Writable &
-  Pick<ClusterMember, 'output' | 'kill' | 'start' | 'pause' | 'resume'>;
+type Losable = Writable & Pick<ClusterMember, 'output' | 'kill' | 'start' | 'pause' | 'resume'>;
 
 /**
  * - `killed`: SIGKILL, and a start when the others serve again.

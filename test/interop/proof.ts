@@ -5,10 +5,10 @@ import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import { Watcher } from '../cluster/support/watcher.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { Dice } from '../support/dice.js';
+import { Ledger } from '../support/ledger.js';
 import type { Program } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
 import * as everyRequest from './every-request.js';
-import { Ledger } from './ledger.js';
 import { peerHash } from './peer-hash.js';
 import type { Report } from './report.js';
 
@@ -63,16 +63,7 @@ export class Proof {
 
   /** Lets the load go on until so many more writes are acknowledged. */
   async progress(writes = 100): Promise<void> {
-    const wanted = this.ledger.acknowledged.length + writes;
-    await waitUntil(
-      `${writes} more writes`,
-      () => {
-        this.ledger.check();
-        this.watch.check();
-        return this.ledger.acknowledged.length >= wanted;
-      },
-      60_000,
-    );
+    await this.ledger.progress(writes).finally(() => this.watch.check());
   }
 
   /** All members, learners too, have the same content; says at which revision. */
@@ -194,9 +185,8 @@ export class Proof {
     await watch.stop();
     watch.check();
     for (const reason of watch.cancelReasons) assert.match(reason, /leader/);
-    for (const { key, value, revision } of ledger.acknowledged) {
-      const seen = watch.revisions.at(revision).map((change) => [change.key, change.stored?.value]);
-      assert.deepEqual(seen, [[key, value]], `events of revision ${revision}`);
-    }
+    ledger.verifyEvents((revision) =>
+      watch.revisions.at(revision).map((change) => [change.key, change.stored?.value]),
+    );
   }
 }

@@ -12,7 +12,7 @@ import { Proof, type ProofOptions } from './proof.js';
 import type { Report } from './report.js';
 import { findUsers, storeUsers } from './users.js';
 
-export interface JoinOptions extends ProofOptions {
+interface JoinOptions extends ProofOptions {
   readonly newcomer: Program;
   readonly newcomerFlags: readonly string[];
   readonly catchUp: 'log' | 'snapshot';
@@ -31,11 +31,11 @@ export async function join(cleanup: Cleanup, report: Report, options: JoinOption
   const { newcomer: program, newcomerFlags: flags, catchUp } = options;
   const proof = await Proof.start(cleanup, report, options);
   await proof.progress(catchUp === 'snapshot' ? WRITES_BEFORE_JOIN : WRITES_STILL_IN_LOG);
-  proof.ledger.isPaused = catchUp === 'log';
+  if (catchUp === 'log') await proof.ledger.stop();
   const [first, second] = proof.cluster.members;
   assert.ok(first !== undefined && second !== undefined);
   const member = await proof.join('newcomer', { program, flags });
-  proof.ledger.isPaused = false;
+  proof.ledger.start();
   await report.step(`newcomer has caught up by ${catchUp}`, async () => {
     const counted = await snapshotsCounted(proof.cluster.members);
     assert.equal(counted.length > 0, catchUp === 'snapshot', counted.join('\n'));
@@ -60,9 +60,9 @@ export async function join(cleanup: Cleanup, report: Report, options: JoinOption
 }
 
 /** How members of the initial members' release come into the cluster again that has risen above it, or would. */
-export type WayBack = 'as it is' | 'after a downgrade' | 'while one stays';
+type WayBack = 'as it is' | 'after a downgrade' | 'while one stays';
 
-export interface ReplaceOptions extends ProofOptions {
+interface ReplaceOptions extends ProofOptions {
   readonly replacement: Program;
   readonly replacementFlags: readonly string[];
   readonly wayBack: WayBack;
@@ -137,7 +137,7 @@ export async function bootstrapTogether(
   await proof.finish();
 }
 
-export interface LoseLeadersOptions extends ProofOptions {
+interface LoseLeadersOptions extends ProofOptions {
   /** Which of the two programs is kvorum. */
   readonly own: Program;
 }
@@ -165,7 +165,7 @@ export async function loseLeaders(
   await report.step('no write was applied twice, on no member', () => leaders.verify());
 }
 
-export interface GoDownOptions extends ProofOptions {
+interface GoDownOptions extends ProofOptions {
   readonly newcomer: Program;
   readonly newcomerFlags: readonly string[];
   readonly leader: 'initial member' | 'newcomer';

@@ -4,13 +4,15 @@ import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { processTerminal, runEtcdctl } from '../../src/cli/etcdctl.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
+import type { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';
+import type { GrpcCallOptions } from '../support/grpc.js';
+import { Ledger, type Writable } from '../support/ledger.js';
 import { testDataPath } from '../support/repository.js';
-import { until } from '../support/wait.js';
-import { type Clients, LostWritesError } from './clients.js';
+import type { Clients } from './clients.js';
 import type { PoweredMachine } from './machine.js';
 
+const WRITERS = 3;
 const WRITES_BEFORE_FAILURE = 200;
 /** They name the member, or change with time. */
 const VARYING = ['header', 'cluster_id', 'member_id', 'revision', 'raft_term', 'ttl'];
@@ -23,11 +25,14 @@ const PATIENCE = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' }
 export class OldDataClients implements Clients {
   login: GrpcCallOptions = {};
   readonly #recorded: { login: string[]; answers: Record<string, unknown> };
-  readonly #keys: string[] = [];
-  #writer: Promise<void> | undefined;
+  /** The member in its latest verified run. */
+  readonly #voters: Writable[] = [];
+  readonly #dice: Dice;
+  #ledger: Ledger | undefined;
 
   /** Puts the data directory of that commit on the machine. */
-  constructor(commit: string, { disk, dataDirectory }: PoweredMachine) {
+  constructor(commit: string, { disk, dataDirectory }: PoweredMachine, dice: Dice) {
+    this.#dice = dice;
     const archive = testDataPath('promises', commit, 'data.tar.gz');
     execFileSync('tar', ['-xzf', archive, '-C', disk.mountPoint, 'killed', 'answers.json']);
     renameSync(join(disk.mountPoint, 'killed'), dataDirectory);
@@ -36,23 +41,19 @@ export class OldDataClients implements Clients {
   }
 
   get acknowledged(): number {
-    return this.#keys.length;
+    return this.#ledger?.acknowledged.length ?? 0;
   }
 
-  async write({ clientAddress }: PoweredMachine): Promise<void> {
-    const client = new EtcdClient(clientAddress);
-    if (this.#recorded.login.length > 0) {
-      const root = { name: 'root', password: 'secret' };
-      const { token } = await client.call(Auth.methods.authenticate, root);
-      this.login = { metadata: { token } };
-    }
-    const goal = this.acknowledged + WRITES_BEFORE_FAILURE;
-    this.#writer = this.#putUntilFailure(client).finally(() => client.close());
-    await until(() => this.acknowledged >= goal);
+  /** Writes to the member that was verified last. */
+  async write(): Promise<void> {
+    this.#ledger ??= new Ledger({ voters: this.#voters }, this.#dice, WRITERS);
+    this.#ledger.start();
+    await this.#ledger.progress(WRITES_BEFORE_FAILURE);
   }
 
   async stop(): Promise<void> {
-    await this.#writer;
+    await this.#ledger?.stop();
+    this.#voters.pop()?.client.close();
   }
 
   async verify(machines: readonly PoweredMachine[]): Promise<void> {
@@ -62,22 +63,20 @@ export class OldDataClients implements Clients {
         for (const name of VARYING) delete answer[name];
         assert.deepEqual(answer, expected, question);
       }
-      const listing = await this.#etcdctl(machine, 'get new/ --prefix');
-      const lost = this.#keys.filter((key) => !listing.includes(`${key}\nvalue of ${key}\n`));
-      if (lost.length > 0) throw new LostWritesError(`lost the acknowledged keys ${lost}`);
+      const voter = await this.#connect(machine);
+      this.#voters.push(voter);
+      await this.#ledger?.verify(voter);
     }
   }
 
-  async #putUntilFailure(client: EtcdClient): Promise<void> {
-    try {
-      for (;;) {
-        const key = `new/${this.#keys.length}`;
-        await client.put(key, `value of ${key}`, this.login);
-        this.#keys.push(key);
-      }
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
+  async #connect({ name, clientAddress }: PoweredMachine): Promise<Writable> {
+    const client = new EtcdClient(clientAddress);
+    if (this.#recorded.login.length > 0) {
+      const root = { name: 'root', password: 'secret' };
+      const { token } = await client.call(Auth.methods.authenticate, root);
+      this.login = { metadata: { token } };
     }
+    return { name, client, login: this.login, isServing: true };
   }
 
   /** What etcdctl prints, errors included. */

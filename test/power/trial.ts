@@ -101,7 +101,12 @@ export class Trial {
 
   /** Leaves the data that one of these commits has written, which is that of a single member. */
   beginWithOldData(commits: readonly string[]): void {
-    this.#clients = new OldDataClients(this.#dice.oneOf(commits), this.#dice.oneOf(this.#machines));
+    const dice = this.#dice;
+    this.#clients = new OldDataClients(
+      dice.oneOf(commits),
+      dice.oneOf(this.#machines),
+      new Dice(dice.below(2 ** 31)),
+    );
   }
 
   /**

@@ -16,7 +16,7 @@ import { after, type TestContext, test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { KVORUM_VERSION } from '../../src/base/version.js';
 import { Cluster, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { Ledger } from '../interop/ledger.js';
+import { Ledger } from '../support/ledger.js';
 import { type Loss, LostLeaders } from '../interop/lost-leaders.js';
 import { peerHash } from '../interop/peer-hash.js';
 import { etcdReleases } from '../recovery/migration/support.js';
@@ -316,7 +316,7 @@ class Deployment {
   /** Pauses the writers until the restore, saves a snapshot, and then writes what the restore must undo. */
   async saveBeforeAccident(source: Machine): Promise<string> {
     const file = join(this.#directory, 'backup.db');
-    await this.#ledger.pause();
+    await this.#ledger.stop();
     await source.untilReadable();
     await source.release.run(
       'etcdctl',
@@ -411,7 +411,7 @@ class Deployment {
 
   /** Each serving member has exactly the acknowledged writes, none of an accident, and the same history. */
   async verify(): Promise<void> {
-    await this.#ledger.pause();
+    await this.#ledger.stop();
     let revision: number | undefined;
     const hashes = new Set<number>();
     for (const each of this.#serving) {
@@ -423,7 +423,7 @@ class Deployment {
       hashes.add(await peerHash(each, revision));
     }
     assert.equal(hashes.size, 1, `the hashes at revision ${revision}`);
-    this.#ledger.isPaused = false;
+    this.#ledger.start();
   }
 
   /** Waits until these members report one and the same timeline id. */

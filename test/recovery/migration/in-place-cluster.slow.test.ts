@@ -15,17 +15,20 @@ import {
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { returnToEtcd } from '../../../src/recovery/migration/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
-import type { EtcdClient } from '../../support/etcd-client.js';
-import { GrpcError } from '../../support/grpc.js';
-import { Member, type MemberOptions } from '../../support/member.js';
-import { freePorts } from '../../support/ports.js';
+import { type EtcdClient, prefixEnd } from '../../support/etcd-client.js';
+import type { GrpcError } from '../../support/grpc.js';
+import { LEDGER_PREFIX, Ledger, type Writable } from '../../support/ledger.js';
+import { freePlace, initialClusterFlag, Machine } from '../../support/machine.js';
 import { etcdVersion, type Program, serverUnderTest } from '../../support/programs.js';
+import { seed } from '../../support/seed.js';
 import { UNLESS_FULL } from '../../support/size.js';
-import { until } from '../../support/wait.js';
 import { clientOf, etcdReleases } from './support.js';
 
 const NAMES = ['m1', 'm2', 'm3'];
+/** So many that some are waiting for a member whenever it is stopped. */
+const WRITERS = 9;
 
 /** What is said of a server that ends, and of one that has just begun: the same request goes elsewhere. */
 const UNAVAILABLE = 14;
@@ -39,91 +42,47 @@ const RESET_AFTER_GOAWAY = 'Received RST_STREAM with code 0 (Call ended without 
 /** Releases that start in a cluster of this one, perhaps after a downgrade. */
 const WITHIN_REACH = ['3.6', '3.7', '3.8'];
 
-type Place = Required<Pick<MemberOptions, 'name' | 'dataDirectory' | 'clientPort' | 'peerPort'>>;
+/** A member from its start to its end. Clients write to it also while it stops and starts. */
+class Run implements Writable {
+  readonly isServing = true;
+  readonly name: string;
+  readonly client: EtcdClient;
+  isToldToStop = false;
+  readonly #isEtcd: boolean;
 
-async function placesIn(directory: string): Promise<Place[]> {
-  const ports = await freePorts(2 * NAMES.length);
-  return NAMES.map((name, at) => ({
-    ...{ name, dataDirectory: join(directory, name) },
-    ...{ clientPort: ports[2 * at] ?? 0, peerPort: ports[2 * at + 1] ?? 0 },
-  }));
-}
-
-/** A member from its start to its end. */
-interface Run {
-  readonly member: Member;
-  readonly program: Program;
-  isToldToStop: boolean;
-}
-
-function runOf(place: Place, program: Program, flags: readonly string[]): Run {
-  return { member: new Member({ ...place, program, flags }), program, isToldToStop: false };
-}
-
-/** Whether an error says only that the member has ended or just begun. */
-function isRestart(error: GrpcError, run: Run | undefined): boolean {
-  const isStoppedEtcd = run?.isToldToStop === true && run.program.label !== serverUnderTest().label;
-  return error.code === UNAVAILABLE || (isStoppedEtcd && error.details === RESET_AFTER_GOAWAY);
-}
-
-/** Puts one number after the other, at whichever member answers, until it is told to end. */
-class Writer {
-  readonly refusals = new Set<string>();
-  #longestGapMs = 0;
-  written = 0;
-  readonly #clients: readonly EtcdClient[];
-  readonly #runs: readonly Run[];
-  readonly #key: string;
-  #isEnding = false;
-  readonly #ended: Promise<void>;
-
-  constructor(clients: readonly EtcdClient[], runs: readonly Run[], key: string) {
-    this.#clients = clients;
-    this.#runs = runs;
-    this.#key = key;
-    this.#ended = this.#write();
+  constructor(name: string, client: EtcdClient, program: Program) {
+    this.name = `${name} (${program.label})`;
+    this.client = client;
+    this.#isEtcd = program.label !== serverUnderTest().label;
   }
 
-  /** The longest time between two answers since the last call. */
-  takeLongestGapMs(): number {
-    const longest = this.#longestGapMs;
-    this.#longestGapMs = 0;
-    return longest;
-  }
-
-  end(): Promise<void> {
-    this.#isEnding = true;
-    return this.#ended;
-  }
-
-  async #write(): Promise<void> {
-    let answeredMs = performance.now();
-    for (let at = 0; !this.#isEnding; ) {
-      const run = this.#runs[at % this.#runs.length];
-      try {
-        const client = this.#clients[at % this.#clients.length];
-        await client?.put(this.#key, `${this.written + 1}`);
-        this.written++;
-        this.#longestGapMs = Math.max(this.#longestGapMs, performance.now() - answeredMs);
-        answeredMs = performance.now();
-      } catch (error) {
-        if (!(error instanceof GrpcError)) throw error;
-        if (!isRestart(error, run)) this.refusals.add(`${run?.program.label}: ${error.message}`);
-        at++;
-      }
-    }
+  /** Whether an error says only that the member has ended or just begun. */
+  mayFailWith({ code, details }: GrpcError): boolean {
+    return (
+      code === UNAVAILABLE || (this.#isEtcd && this.isToldToStop && details === RESET_AFTER_GOAWAY)
+    );
   }
 }
 
-/** Every event of a key, through the ends of members. */
-async function valuesSince(client: EtcdClient, key: string, revision: number): Promise<number[]> {
-  const stored = await client.get(key);
-  const watch = client.watch({ key: Buffer.from(key), startRevision: revision });
-  await watch.waitFor('last event', ({ events }) => {
-    return events.at(-1)?.kv?.modRevision === stored?.modRevision;
-  });
+/** Every change of the ledger's keys by its revision, through the ends of members. */
+async function changesAt(client: EtcdClient): Promise<Map<number, unknown[][]>> {
+  const last = await client.put(`${LEDGER_PREFIX}last`, '');
+  const keys = { key: Buffer.from(LEDGER_PREFIX), rangeEnd: prefixEnd(LEDGER_PREFIX) };
+  const watch = client.watch({ ...keys, startRevision: 1 });
+  await watch.waitFor('last event', ({ events }) => events.at(-1)?.kv?.modRevision === last);
   watch.cancel();
-  return watch.events.map(({ kv }) => Number(kv?.value.toString()));
+  const revisions = watch.events.map(({ kv }) => kv?.modRevision ?? 0);
+  assert.deepEqual(
+    revisions,
+    [...new Set(revisions)].sort((a, b) => a - b),
+    'the order of events',
+  );
+  return new Map(
+    watch.events.map(({ kv }) => [
+      kv?.modRevision ?? 0,
+      [[`${kv?.key}`, kv?.version ? `${kv.value}` : undefined]],
+    ]),
+  );
 }
 
 /** A client whose member was away refuses all calls until it tries to connect again, a second later. */
@@ -156,19 +115,21 @@ async function hashesOf(clients: readonly EtcdClient[]): Promise<Set<string>> {
 class WrittenCluster {
   readonly clients: readonly EtcdClient[];
   readonly #test: TestContext;
-  readonly #places: Place[];
+  readonly #machines: readonly Machine[];
   readonly #runs: Run[];
   readonly #flags: readonly string[];
-  readonly #writers: readonly (readonly [key: string, writer: Writer])[];
+  readonly #ledger: Ledger;
 
-  private constructor(test: TestContext, places: Place[], runs: Run[], flags: string[]) {
+  private constructor(test: TestContext, machines: Machine[], program: Program, flags: string[]) {
     this.#test = test;
-    this.#places = places;
-    this.#runs = runs;
+    this.#machines = machines;
     this.#flags = flags;
-    this.clients = runs.map(({ member }) => clientOf(test, member.clientAddress));
-    this.#writers = ['a', 'b', 'c'].map((key) => [key, new Writer(this.clients, runs, key)]);
-    test.after(() => Promise.all(this.#writers.map(([, writer]) => writer.end())));
+    this.#runs = machines.map(
+      ({ name, clientAddress }) => new Run(name, clientOf(test, clientAddress), program),
+    );
+    this.clients = this.#runs.map(({ client }) => client);
+    this.#ledger = new Ledger({ voters: this.#runs }, new Dice(seed), WRITERS);
+    test.after(() => Promise.allSettled([this.#ledger.stop()]));
   }
 
   static async start(
@@ -176,15 +137,14 @@ class WrittenCluster {
     program: Program,
     ...more: string[]
   ): Promise<WrittenCluster> {
-    const places = await placesIn(temporaryDirectory(test));
-    const cluster = places.map((place) => `${place.name}=http://127.0.0.1:${place.peerPort}`);
-    const flags = [`--initial-cluster=${cluster}`, ...more];
-    const runs = places.map((place) => runOf(place, program, flags));
-    test.after(async () => {
-      for (const { member } of runs) await member.kill();
-    });
-    await Promise.all(runs.map(({ member }) => member.start()));
-    return new WrittenCluster(test, places, runs, flags);
+    const directory = temporaryDirectory(test);
+    const machines: Machine[] = [];
+    for (const name of NAMES)
+      machines.push(new Machine(await freePlace(name, join(directory, name))));
+    const flags = [initialClusterFlag(machines), ...more];
+    test.after(() => Promise.all(machines.map((machine) => machine.kill())));
+    await Promise.all(machines.map((machine) => machine.run({ program, flags })));
+    return new WrittenCluster(test, machines, program, flags);
   }
 
   /** Stops one member after the other, and starts another program on its directory, or on the one that `prepare` makes. */
@@ -192,36 +152,30 @@ class WrittenCluster {
     next: Program,
     prepare = async (dataDirectory: string): Promise<string> => dataDirectory,
   ): Promise<void> {
-    for (const [at, place] of this.#places.entries()) {
+    const before = this.#ledger.acknowledged.length;
+    for (const [at, machine] of this.#machines.entries()) {
       const old = this.#runs[at];
       assert.ok(old !== undefined);
       old.isToldToStop = true;
-      await old.member.stop();
-      const dataDirectory = await prepare(place.dataDirectory);
-      const run = runOf({ ...place, dataDirectory }, next, this.#flags);
-      this.#runs[at] = run;
-      await run.member.start();
-      const before = this.#writers.map(([, { written }]) => written);
-      await until(() =>
-        this.#writers.every(([, { written }], index) => written > (before[index] ?? 0) + 5),
-      );
+      await machine.stop();
+      const dataDirectory = await prepare(machine.dataDirectory);
+      this.#runs[at] = new Run(machine.name, old.client, next);
+      await machine.run({ program: next, dataDirectory, flags: this.#flags });
+      await this.#ledger.progress(6 * WRITERS);
       assert.equal((await hashesOf(this.clients)).size, 1);
     }
-    const gapMs = Math.max(...this.#writers.map(([, writer]) => writer.takeLongestGapMs()));
-    this.#test.diagnostic(`to ${next.label}: the longest silence was ${Math.round(gapMs)} ms`);
+    const latencies = this.#ledger.acknowledged.slice(before).map(({ latencyMs }) => latencyMs);
+    const longestMs = Math.round(latencies.reduce((a, b) => Math.max(a, b)));
+    this.#test.diagnostic(`to ${next.label}: the slowest write took ${longestMs} ms`);
   }
 
   /** What was answered is there, and no client was told of anything but members that ended. */
   async check(): Promise<void> {
+    await this.#ledger.stop();
+    for (const run of this.#runs) await this.#ledger.verify(run);
     const [client] = this.clients;
-    for (const [key, writer] of this.#writers) {
-      await writer.end();
-      assert.deepEqual([...writer.refusals], []);
-      // One that was not answered may have been written all the same, and is written again.
-      const values = new Set(client && (await valuesSince(client, key, 1)));
-      const expected = Array.from({ length: writer.written }, (_, count) => count + 1);
-      assert.equal([...values].slice(0, writer.written).join(), expected.join());
-    }
+    const changes = client && (await changesAt(client));
+    this.#ledger.verifyEvents((revision) => changes?.get(revision));
   }
 }
 

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import type { Dice } from '../support/dice.js';
-import { GrpcError } from '../support/grpc.js';
+import type { Dice } from './dice.js';
+import type { EtcdClient } from './etcd-client.js';
+import { type GrpcCallOptions, GrpcError } from './grpc.js';
+import { waitUntil } from './wait.js';
 
-const PREFIX = 'ledger/';
+export const LEDGER_PREFIX = 'ledger/';
 const REQUEST_TIMEOUT_MS = 1500;
 const PAUSE_MS = 4;
 const PAUSE_AFTER_ERROR_MS = 50;
@@ -17,17 +18,25 @@ export const isOpenOutcome = (error: unknown): boolean =>
   error instanceof GrpcError && OPEN_OUTCOMES.has(error.code);
 
 /** What the writers need of a member. */
-export type Writable = Pick<ClusterMember, 'name' | 'client' | 'isServing'>;
+export interface Writable {
+  readonly name: string;
+  readonly client: EtcdClient;
+  readonly isServing: boolean;
+  readonly login?: GrpcCallOptions;
+  /** Replaces {@link isOpenOutcome} for writes. These then have no deadline of their own. */
+  mayFailWith?(error: GrpcError): boolean;
+}
 
 /** A write that was acknowledged: exactly this must be found, and seen by watchers. */
-export interface Acknowledged {
+interface Acknowledged {
   readonly key: string;
   readonly value: string | undefined;
   readonly revision: number;
+  readonly latencyMs: number;
 }
 
 /**
- * Writers that never stop. Each writes keys of its own, one request after the other, so that what is
+ * Writers that go on through faults. Each writes keys of its own, one request after the other, so that what is
  * stored in the end follows from what was acknowledged; a key with an open outcome is left alone.
  */
 export class Ledger {
@@ -40,19 +49,26 @@ export class Ledger {
   private readonly expected = new Map<string, ReadonlySet<string | undefined>>();
   /** How many puts of each key were sent since its last acknowledged deletion. A higher version is a put applied twice. */
   private readonly putCounts = new Map<string, number>();
-  private readonly writers: Promise<void>[];
-  /** While set, no further requests are made. */
-  isPaused = false;
-  private isStopping = false;
-  /** The last request of each writer. */
-  private readonly requests: Promise<void>[] = [];
+  /** How many turns each writer has had. */
+  private readonly counts: number[];
+  private writers: Promise<void>[] = [];
+  private isStopping = true;
   private failure: unknown;
 
   /** Starts at once. */
   constructor(cluster: Ledger['cluster'], dice: Dice, writers: number) {
     this.cluster = cluster;
     this.dice = dice;
-    this.writers = Array.from({ length: writers }, (_, writer) => this.write(writer));
+    this.counts = Array(writers).fill(0);
+    this.start();
+  }
+
+  /** Goes on after {@link stop}. */
+  start(): void {
+    this.check();
+    if (!this.isStopping) return;
+    this.isStopping = false;
+    this.writers = this.counts.map((_, writer) => this.write(writer));
   }
 
   /** Throws what came wrong, if anything. */
@@ -60,12 +76,16 @@ export class Ledger {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** Sets `isPaused`, and waits for the requests that are under way. */
-  async pause(): Promise<void> {
-    this.isPaused = true;
-    await Promise.all(this.requests);
+  /** Waits until so many more writes are acknowledged. */
+  async progress(writes: number): Promise<void> {
+    const wanted = this.acknowledged.length + writes;
+    await waitUntil(`${writes} more writes`, () => {
+      this.check();
+      return this.acknowledged.length >= wanted;
+    });
   }
 
+  /** Waits for the requests that are under way. */
   async stop(): Promise<void> {
     this.isStopping = true;
     await Promise.all(this.writers);
@@ -74,7 +94,7 @@ export class Ledger {
 
   /** Compares what a member holds with what was acknowledged; nobody may write meanwhile. */
   async verify(member: Writable): Promise<void> {
-    const { kvs } = await member.client.range(PREFIX);
+    const { kvs } = await member.client.range(LEDGER_PREFIX, member.login);
     const stored = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
     for (const [key, allowed] of this.expected) {
       const value = stored.get(key);
@@ -92,11 +112,19 @@ export class Ledger {
     }
   }
 
+  /** Each acknowledged write is the only change of its revision. A deletion has no value. */
+  verifyEvents(changesAt: (revision: number) => unknown[][] | undefined): void {
+    for (const { key, value, revision } of this.acknowledged) {
+      assert.deepEqual(changesAt(revision), [[key, value]], `events of revision ${revision}`);
+    }
+  }
+
   private async write(writer: number): Promise<void> {
     try {
-      for (let count = 0; !this.isStopping; count++) {
-        if (!this.isPaused) this.requests[writer] = this.writeOnce(`${PREFIX}${writer}/`, count);
-        await this.requests[writer];
+      while (!this.isStopping) {
+        const count = this.counts[writer] ?? 0;
+        this.counts[writer] = count + 1;
+        await this.writeOnce(`${LEDGER_PREFIX}${writer}/`, count);
         await delay(PAUSE_MS);
       }
     } catch (error) {
@@ -115,14 +143,17 @@ export class Ledger {
     const value = isOld && this.dice.chance(40) ? undefined : `${member.name}-${count}`;
     if (value !== undefined) this.putCounts.set(key, (this.putCounts.get(key) ?? 0) + 1);
     try {
+      const startMs = performance.now();
       const revision = await send(member, key, value);
       if (value === undefined) this.putCounts.delete(key);
       this.expected.set(key, new Set([value]));
       // A deletion of nothing is no event.
       if (value === undefined && before.has(undefined)) return;
-      this.acknowledged.push({ key, value, revision });
+      this.acknowledged.push({ key, value, revision, latencyMs: performance.now() - startMs });
     } catch (error) {
-      if (!isOpenOutcome(error)) throw error;
+      const mayFail =
+        error instanceof GrpcError && (member.mayFailWith?.(error) ?? isOpenOutcome(error));
+      if (!mayFail) throw new Error(`${member.name} has refused a write`, { cause: error });
       this.expected.set(key, new Set([...before, value]));
       this.openOutcomes++;
       await delay(PAUSE_AFTER_ERROR_MS);
@@ -136,13 +167,11 @@ export class Ledger {
     const member = this.pickMember();
     if (member === undefined) return;
     try {
-      const options = { timeoutMs: REQUEST_TIMEOUT_MS };
-      const { kvs } = await member.client.call(
-        KV.methods.range,
-        { key: Buffer.from(key) },
-        options,
-      );
-      assert.equal(kvs[0]?.value.toString(), value, `${key} on ${member.name} is stale`);
+      const found = await member.client.get(key, {
+        ...member.login,
+        timeoutMs: REQUEST_TIMEOUT_MS,
+      });
+      assert.equal(found?.value.toString(), value, `${key} on ${member.name} is stale`);
     } catch (error) {
       if (!isOpenOutcome(error)) throw error;
     }
@@ -154,8 +183,12 @@ export class Ledger {
 }
 
 /** Returns the revision of the write. */
-async function send({ client }: Writable, key: string, value: string | undefined): Promise<number> {
-  const options = { timeoutMs: REQUEST_TIMEOUT_MS };
+async function send(
+  { client, login, mayFailWith }: Writable,
+  key: string,
+  value: string | undefined,
+): Promise<number> {
+  const options = { ...login, ...(!mayFailWith && { timeoutMs: REQUEST_TIMEOUT_MS }) };
   if (value !== undefined) return await client.put(key, value, options);
   const request = { key: Buffer.from(key) };
   const { header } = await client.call(KV.methods.deleteRange, request, options);
