@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline';
 
 export const API = 'http://127.0.0.1:8001';
 
-export interface Resource {
+interface Resource {
   metadata: {
     name: string;
     namespace: string;

@@ -12,7 +12,7 @@ const MAX_PAUSE_MS = 2000;
 /** The "very last writes" that a recovery from a lost quorum may lack. */
 const LAST_WRITES_MS = 3000;
 
-export interface Expectation {
+interface Expectation {
   readonly members: number;
   readonly mayPause?: boolean;
   /** The pods that are there before and after keep their containers. */

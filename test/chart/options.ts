@@ -1,7 +1,7 @@
 /** What main.ts, outside the node, and the programs inside it agree on. */
 import { parseArgs } from 'node:util';
 
-export const SCENARIOS = ['upgrade', 'sizes', 'losses', 'snapshot', 'move', 'aliases'] as const;
+const SCENARIOS = ['upgrade', 'sizes', 'losses', 'snapshot', 'move', 'aliases'] as const;
 export const REPOSITORY = 'registry.example.com/kvorum';
 export const TAG = 'current';
 /** Releases of this commit's chart must upgrade in place. It is also the tag of its image. */

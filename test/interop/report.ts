@@ -1,5 +1,5 @@
 /** What a step has to say for itself, beside having come through. */
-export type Finding = string | undefined;
+type Finding = string | undefined;
 
 /** Runs the steps of a scenario and prints one line for each, as it ends. */
 export class Report {

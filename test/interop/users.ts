@@ -17,7 +17,7 @@ import { peerHash } from './peer-hash.js';
 import type { ProofOptions } from './proof.js';
 import type { Report } from './report.js';
 
-export interface ShareUsersOptions extends ProofOptions {
+interface ShareUsersOptions extends ProofOptions {
   /** The program whose members hear of every token and right before they refuse anybody. */
   readonly patient: ProofOptions['initialProgram'];
 }
