@@ -48,8 +48,11 @@ function voterOf(context: TestContext, member: Member) {
 async function replace(context: TestContext, lost: Member, asked: Member): Promise<Member> {
   const [peerPort = 0] = await freePorts(1);
   const command = new RunningCommand(ETCDCTL, [
-    ...[`--endpoints=${asked.clientAddress}`, 'member', 'replace'],
-    ...[lost.name, `--peer-urls=http://127.0.0.1:${peerPort}`],
+    `--endpoints=${asked.clientAddress}`,
+    'member',
+    'replace',
+    lost.name,
+    `--peer-urls=http://127.0.0.1:${peerPort}`,
   ]);
   context.after(() => command.signal('SIGKILL'));
   await command.waitForOutput('ETCD_INITIAL_CLUSTER_STATE="existing"', 60_000);

@@ -84,8 +84,12 @@ scenarios.push([
   `${real.label} replaced by kvorum one by one, and back ${wayBack}`,
   (cleanup) =>
     replaceAll(cleanup, report, {
-      ...{ initialProgram: real, initialFlags: shortLog },
-      ...{ replacement: own, replacementFlags: ownShortLog, wayBack, seed },
+      initialProgram: real,
+      initialFlags: shortLog,
+      replacement: own,
+      replacementFlags: ownShortLog,
+      wayBack,
+      seed,
     }),
 ]);
 
@@ -95,8 +99,12 @@ if (!isOlder) {
       `${real.label} and kvorum go down by a version, led by the ${leader}`,
       (cleanup) =>
         goDown(cleanup, report, {
-          ...{ initialProgram: real, initialFlags: shortLog },
-          ...{ newcomer: own, newcomerFlags: ownShortLog, leader, seed },
+          initialProgram: real,
+          initialFlags: shortLog,
+          newcomer: own,
+          newcomerFlags: ownShortLog,
+          leader,
+          seed,
         }),
     ]);
   }

@@ -199,8 +199,6 @@ export class Trial {
         machine === slow ? this.#dice.oneOf(this.#allBut(slow)) : slow,
         FEW_WRITES,
       );
-      // The log is so short that under writes, on a busy machine, it would need one snapshot after the other.
-      await this.#clients.stop();
       await this.#start([machine]);
       assert.ok((await revision()) >= before, `${machine.name} is back before revision ${before}`);
       slow.disk.slowDown(SLOW_FLUSH_MS);

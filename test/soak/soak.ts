@@ -173,7 +173,10 @@ export class Soak {
       writtenBytes: this.#model.writtenBytes,
       tablesMade: machine.volume.tablesMade,
       kills: [...this.#supervisor.kills.values()].reduce((sum, count) => sum + count),
-      ...{ memoryBytes, inUseBytes, files, peaks: machine.takePeaks() },
+      memoryBytes,
+      inUseBytes,
+      files,
+      peaks: machine.takePeaks(),
       start: hasStart ? await this.#supervisor.measureStart() : undefined,
     };
   }

@@ -144,8 +144,13 @@ export class Deployment {
       machine.settings.push(`--initial-cluster-token=${token}`);
       await tool.run(
         'etcdutl',
-        ...['snapshot', 'restore', file, `--data-dir=${dataDirectory}`, `--name=${name}`],
-        ...[`--initial-advertise-peer-urls=${peerUrl}`, ...machine.settings],
+        'snapshot',
+        'restore',
+        file,
+        `--data-dir=${dataDirectory}`,
+        `--name=${name}`,
+        `--initial-advertise-peer-urls=${peerUrl}`,
+        ...machine.settings,
         // Debian's etcd 3.4 lacks these flags.
         ...(tool.minor < 5 ? [] : ['--bump-revision=1000000000', '--mark-compacted']),
       );
