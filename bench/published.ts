@@ -122,7 +122,7 @@ const HEADLINE: readonly [title: string, BenchmarkName, row: string, MeasureName
     'sickWriteP50Ms',
   ],
   [
-    'failed calls when the leader is killed, sum of ROUNDS kills',
+    'failed calls without retries when the leader is killed, sum of ROUNDS kills',
     'sick-member',
     'leader-killed',
     'failures',
