@@ -84,7 +84,8 @@ export class CallerRequests {
 
   /**
    * Deletes a key that was written for the caller. This works even if the caller has lost all permissions
-   * since, or has given up. It is not repeated: by then the client may have won with that key at another member.
+   * since, or has given up. As in etcd, it waits for a leader but is not repeated: each delay makes it likelier that
+   * the client has won with that key at another member.
    */
   async takeBack(written: ExpectedKey): Promise<void> {
     const { key } = written;
