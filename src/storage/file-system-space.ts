@@ -31,8 +31,11 @@ export interface SpaceSource {
   askFrsize(path: string): Promise<number>;
 }
 
-/** Free space is measured after each MiB of writes, and a machine can have thousands of mounts to read through. */
-const MOUNTS_VALID_MS = 5000;
+/**
+ * Free space is measured each second and after each MiB of writes, and a machine can have thousands of mounts to read
+ * through. With 5 s, an idle member needs a tenth more CPU time.
+ */
+export const MOUNTS_VALID_MS = 60_000;
 /** Up to this size, `bsize` is taken for the unit. Local file systems report the same for both. */
 const USUAL_BLOCK_BYTES = 4096;
 
@@ -44,6 +47,8 @@ export class SpaceMeter {
   readonly #units = new Map<string, Promise<number>>();
   #ownReserves: Promise<ReadonlySet<string>> = Promise.resolve(new Set());
   #mountsReadMs = -Infinity;
+  /** By the path and its file system's size, since the mounts were read. A path through a descriptor can be reused. */
+  readonly #devices = new Map<string, string>();
 
   constructor(
     { platform }: { readonly platform: NodeJS.Platform },
@@ -83,14 +88,21 @@ export class SpaceMeter {
   }
 
   /** On other file systems, the blocks beyond `bavail` may be for metadata, or for the root of another machine. */
-  async #ownsReserve(path: string, { type, bfree, bavail }: BlockCounts): Promise<boolean> {
+  async #ownsReserve(path: string, { type, blocks, bfree, bavail }: BlockCounts): Promise<boolean> {
     if (!this.#isLinux || type !== EXT4_TYPE || bfree - EXT4_KEPT_BLOCKS <= bavail) return false;
     if (this.#clock.nowMs() - this.#mountsReadMs >= MOUNTS_VALID_MS) {
       this.#mountsReadMs = this.#clock.nowMs();
+      this.#devices.clear();
       // A passing failure, such as a lack of descriptors, must not make the disk look full.
       const known = this.#ownReserves;
-      this.#ownReserves = devicesWithOwnReserve(this.#source).catch(() => known);
+      this.#ownReserves = devicesWithOwnReserve(this.#source).catch(() => {
+        this.#mountsReadMs = -Infinity;
+        return known;
+      });
     }
-    return (await this.#ownReserves).has(await this.#source.deviceOf(path));
+    const key = `${path} ${blocks}`;
+    const device = this.#devices.get(key) ?? (await this.#source.deviceOf(path));
+    this.#devices.set(key, device);
+    return (await this.#ownReserves).has(device);
   }
 }

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
 import {
   type BlockCounts,
+  MOUNTS_VALID_MS,
   SpaceMeter,
   type SpaceSource,
 } from '../../src/storage/file-system-space.js';
@@ -88,11 +89,30 @@ test('a remount is noticed, and a failure to read the mounts changes nothing', a
   const { host, time, source, freeMib } = subject(EXT4, { mounted: FOR_USER });
   assert.equal(await freeMib(), 10);
   host.mounted = HOST.mounted;
-  time.nowMs += 5000;
+  time.nowMs += MOUNTS_VALID_MS;
   assert.equal(await freeMib(), 110);
   source.readOwn = () => Promise.reject(new Error('too many open files'));
-  time.nowMs += 5000;
+  time.nowMs += MOUNTS_VALID_MS;
   assert.equal(await freeMib(), 110);
+});
+
+test('after a failure to read the mounts, the next measurement tries again', async () => {
+  const { source, freeMib } = subject(EXT4);
+  const { readOwn } = source;
+  source.readOwn = () => Promise.reject(new Error('too many open files'));
+  assert.equal(await freeMib(), 10);
+  source.readOwn = readOwn;
+  assert.equal(await freeMib(), 110);
+});
+
+test('a repeated measurement takes only a statfs', async () => {
+  const { time, source, freeMib } = subject(EXT4);
+  await freeMib();
+  let calls = 0;
+  const count = async (): Promise<string> => `${calls++}`;
+  Object.assign(source, { readOwn: count, deviceOf: count });
+  time.nowMs += 30_000;
+  assert.deepEqual([await freeMib(), calls], [110, 0]);
 });
 
 test('blocks are counted in frsize', async () => {
