@@ -33,6 +33,14 @@ for (const [at, flags] of [[], ['--random-clocks']].entries()) {
   });
 }
 
+test('a start that is refused just before a restore is not judged by the restored data', async () => {
+  const description =
+    'unit, backup, aged, all replaced; kept up, kept off, kept off: restore, writes: both';
+  const played = ALL_CASES.find((each) => describeCase(each) === description);
+  assert.ok(played);
+  assert.ifError(await playCase(played, 2664, { loggerOf: () => silentLogger }));
+});
+
 const exists = methodOf(TreeDisk.prototype, 'exists');
 
 const overlooking = (name: string): Plant =>

@@ -39,6 +39,8 @@ export class Recipes {
   /** Time passes after each step. The page disables the unit, but here it starts again if its machine reboots. */
   async #step(what: string, act: () => unknown, stopped?: SimMachine): Promise<void> {
     const site = this.#site;
+    // A member may have stopped since the last look. That is judged by the data that it had, which this step may replace.
+    site.judge(site.onLook);
     site.note(`the operator ${what}`);
     await act();
     if (this.isScripted) return;
