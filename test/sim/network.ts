@@ -24,6 +24,8 @@ import type { Scheduler } from './scheduler.js';
 
 /** How often a member looks whom it reaches. */
 const LOOK_INTERVAL_MS = 100;
+/** The path at which a leader asks for a member's data format, before it sends a snapshot. */
+const BEFORE_SNAPSHOT = '/kvorum/member';
 const NONE = (): boolean => false;
 const NO_COUNTERS = {
   sentBytes: 0,
@@ -44,6 +46,10 @@ interface Listening {
   readonly waiting: (() => void)[];
 }
 
+interface Question extends HttpRequest {
+  readonly timeoutMs: number;
+}
+
 /** The ways between machines: slow, lossy, or cut in one direction. Machines are named by the first label of their host. */
 export class SimNetwork {
   readonly #dice: Dice;
@@ -52,6 +58,8 @@ export class SimNetwork {
   readonly #cut = new Set<string>();
   /** When the last message arrives that is on its way: those of one connection stay in order. */
   readonly #arrivals = new Map<string, number>();
+  /** By machine: until when somebody waits for its answer to a lost {@link BEFORE_SNAPSHOT}. */
+  readonly #awaitedUntilMs = new Map<string, number>();
   /** The longest that a message takes, in ms. */
   latencyMs = 2;
   /** Messages of Raft's that get lost, in percent. */
@@ -85,6 +93,17 @@ export class SimNetwork {
     return (
       isQuick && this.#cut.size + this.lossPercent + this.breakPercent === 0 && this.loses === NONE
     );
+  }
+
+  /** TCP would send it again. Here the asker waits for its whole timeout, even if the network heals meanwhile. */
+  noteLost(host: string, { path, timeoutMs }: Question): void {
+    if (path === BEFORE_SNAPSHOT)
+      this.#awaitedUntilMs.set(machineAt(host), this.#scheduler.nowMs + timeoutMs);
+  }
+
+  /** Whether a snapshot for this machine may still wait for a question that was lost. */
+  delaysSnapshot(machine: string): boolean {
+    return this.#scheduler.nowMs < (this.#awaitedUntilMs.get(machine) ?? 0);
   }
 
   isCut(from: string, to: string): boolean {
@@ -192,7 +211,13 @@ export class ProcessNetwork implements PeerNetwork {
           this.#life.later(this.#network.delayMs(`${this.#host}>${url.host}?`), () =>
             this.#deliver(
               url.host,
-              { method, path, headers: { Host: `${url.host}:${url.port}`, ...headers }, body },
+              {
+                method,
+                path,
+                headers: { Host: `${url.host}:${url.port}`, ...headers },
+                body,
+                timeoutMs: totalMs,
+              },
               end,
             ),
           );
@@ -204,22 +229,19 @@ export class ProcessNetwork implements PeerNetwork {
     };
   }
 
-  #deliver(
-    host: string,
-    request: HttpRequest,
-    end: (answer?: Answer, code?: string) => void,
-  ): void {
+  #deliver(host: string, request: Question, end: (answer?: Answer, code?: string) => void): void {
     const network = this.#network;
     const asked = network.reach(this.#host, host);
     if (asked === undefined || asked.life.isHeld) {
       if (network.refuses(this.#host, host)) end(undefined, 'ECONNREFUSED');
+      else network.noteLost(host, request);
     } else if (asked.handler === undefined) {
       asked.waiting.push(() => this.#life.later(0, () => this.#deliver(host, request, end)));
     } else {
       network.awaitStreams();
       void askHandler(asked.handler, request).then((answer) => {
-        if (network.reach(this.#host, host) !== asked) return;
-        this.#life.later(network.delayMs(`${host}>${this.#host}!`), () => end(answer));
+        if (network.reach(this.#host, host) !== asked) network.noteLost(host, request);
+        else this.#life.later(network.delayMs(`${host}>${this.#host}!`), () => end(answer));
       });
     }
   }

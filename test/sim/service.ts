@@ -70,7 +70,8 @@ export class ServiceCheck {
         (each) => isWell(each) && voters.includes(each.server?.memberId ?? 0n),
       );
       const isQuorumWell = this.#network.isWhole && well.length >= quorumOf(voters.length);
-      if (!isQuorumWell || !isWell(machine)) this.#excusedMs.set(machine, nowMs);
+      const isDelayed = this.#network.delaysSnapshot(machine.name);
+      if (!isQuorumWell || !isWell(machine) || isDelayed) this.#excusedMs.set(machine, nowMs);
       else if (nowMs - (this.#excusedMs.get(machine) ?? 0) > RETURN_MS)
         throw new Error(`${life} stays out of service, although it is well, and so is a quorum`);
     }
