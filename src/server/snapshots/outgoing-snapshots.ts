@@ -17,7 +17,8 @@ export const MAX_CONCURRENT = 2;
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
- * leader a read of its whole store. The pause ends when that member has got room.
+ * leader a read of its whole store. The pause ends when that member has got free space, or has reconnected: a restart
+ * or a healed network may have removed the cause.
  */
 const PAUSES = { firstMs: 1000, longestMs: 2 * 60_000 };
 const FAILURES_BEFORE_CHECK = 1;
@@ -29,7 +30,7 @@ export interface OutgoingSnapshotDependencies {
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'matchIndex'>;
-  readonly transport: Pick<RaftTransport, 'sendSnapshot'>;
+  readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
   /** What a member that is short of room has free for a snapshot; infinite for all others. */
   readonly roomOf?: ((id: NodeId) => number) | undefined;
   /** Reports the result to Raft, once for each message. */
@@ -60,7 +61,7 @@ export class OutgoingSnapshots {
    * once, in a later turn. So the transport's own report must not be passed to Raft.
    */
   send(message: Message): void {
-    const { reportSnapshot, logger } = this.#dependencies;
+    const { reportSnapshot, logger, transport } = this.#dependencies;
     const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT;
     if (isBusy || this.#dependencies.scope.isClosed) {
       // Report it later, because Raft is still processing its current step.
@@ -68,6 +69,7 @@ export class OutgoingSnapshots {
       return;
     }
     this.#transfers++;
+    const activeSinceMs = transport.activeSinceMs(message.to);
     const sending = this.#send(message).then(
       () => true,
       (error: unknown) => {
@@ -81,7 +83,7 @@ export class OutgoingSnapshots {
       sending.then(async (succeeded) => {
         this.#transfers--;
         if (succeeded) this.#failures.delete(message.to);
-        else await this.#pause(message.to);
+        else await this.#pause(message.to, activeSinceMs);
         this.#underWay.delete(message.to);
         reportSnapshot(message.to, succeeded);
       }),
@@ -108,18 +110,20 @@ export class OutgoingSnapshots {
     await Promise.all(this.#underWay.values());
   }
 
-  /** Raft sends no other snapshot to the member until the failure is reported. */
-  async #pause(id: NodeId): Promise<void> {
+  /** Raft sends no other snapshot to the member until the failure is reported. `activeSinceMs` is from before the attempt. */
+  async #pause(id: NodeId, activeSinceMs: number | undefined): Promise<void> {
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK)
       await this.#holdingUp(id, this.#checkTables()).catch(() => {});
-    const { scope } = this.#dependencies;
+    const { scope, transport } = this.#dependencies;
     const hasFit = this.#fits(id);
+    const hasReconnected = (): boolean =>
+      (transport.activeSinceMs(id) ?? activeSinceMs) !== activeSinceMs;
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
       await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
-      if (scope.isClosed || (!hasFit && this.#fits(id))) return;
+      if (scope.isClosed || (this.#fits(id) && (!hasFit || hasReconnected()))) return;
     }
   }
 

@@ -51,7 +51,7 @@ async function createSender(test: TestContext) {
   const holds = new LogHolds(clock);
   const sent: OutgoingSnapshot[] = [];
   const reports: string[] = [];
-  const member = { matchIndex: 5 };
+  const member = { matchIndex: 5, activeSinceMs: 0 as number | undefined, roomBytes: Infinity };
   const outgoing = new OutgoingSnapshots({
     backend,
     scope: clock.scope,
@@ -59,7 +59,11 @@ async function createSender(test: TestContext) {
     formats: { takesFiles: async () => false },
     driver: { matchIndex: () => member.matchIndex },
     logger: silentLogger,
-    transport: { sendSnapshot: (snapshot) => void sent.push(snapshot) },
+    transport: {
+      sendSnapshot: (snapshot) => void sent.push(snapshot),
+      activeSinceMs: () => member.activeSinceMs,
+    },
+    roomOf: () => member.roomBytes,
     reportSnapshot: (id, succeeded) => void reports.push(`${id} ${succeeded}`),
   });
   return { backend, clock, holds, member, sent, reports, outgoing };
@@ -191,6 +195,32 @@ describe('a snapshot on its way out', () => {
       pausesMs.map((pauseMs) => pauseMs / 1000),
       expectedSeconds,
     );
+  });
+
+  it('is tried again when its receiver has reconnected, unless it cannot fit', async (test) => {
+    const { clock, holds, member, sent, reports, outgoing } = await createSender(test);
+    /** Fails one attempt. The receiver changes during it, and again three seconds into the pause. */
+    const pauseSeconds = async (during = {}, later = {}): Promise<number> => {
+      const attempt = sent.length + 1;
+      outgoing.send(snapshotMessage(MEMBER, 10));
+      await until(() => sent.length === attempt);
+      Object.assign(member, during);
+      sent.at(-1)?.closed(new Error('connection closed'));
+      await until(() => holds.lowest === undefined && clock.timerCount === 1);
+      let seconds = 0;
+      while (reports.length < attempt) {
+        if (seconds++ === 3) Object.assign(member, later);
+        clock.advance(1000);
+        await turns(5);
+      }
+      return seconds;
+    };
+    for (const expected of [1, 2, 4, 8]) assert.equal(await pauseSeconds(), expected);
+    assert.equal(await pauseSeconds({ activeSinceMs: undefined }, { activeSinceMs: 1 }), 4);
+    assert.equal(await pauseSeconds({ activeSinceMs: 2 }), 1, 'it was back before the failure');
+    assert.equal(await pauseSeconds(), 64, 'each connection ends only one pause');
+    assert.equal(await pauseSeconds({ roomBytes: 0 }, { activeSinceMs: 3 }), 120);
+    assert.equal(await pauseSeconds({}, { roomBytes: Infinity }), 4);
   });
 
   it('keeps the log behind it while it is sent, and then what the member does not have', async (test) => {
