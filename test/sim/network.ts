@@ -24,8 +24,8 @@ import type { Scheduler } from './scheduler.js';
 
 /** How often a member looks whom it reaches. */
 const LOOK_INTERVAL_MS = 100;
-/** The path at which a leader asks for a member's data format, before it sends a snapshot. */
-const BEFORE_SNAPSHOT = '/kvorum/member';
+/** Where members ask for each other's facts. A leader asks for the data format before it sends a snapshot. */
+const FACTS_PATH = '/kvorum/member';
 const NONE = (): boolean => false;
 const NO_COUNTERS = {
   sentBytes: 0,
@@ -58,7 +58,7 @@ export class SimNetwork {
   readonly #cut = new Set<string>();
   /** When the last message arrives that is on its way: those of one connection stay in order. */
   readonly #arrivals = new Map<string, number>();
-  /** By machine: until when somebody waits for its answer to a lost {@link BEFORE_SNAPSHOT}. */
+  /** By `asker>asked`: when the last lost question for facts times out. */
   readonly #awaitedUntilMs = new Map<string, number>();
   /** The longest that a message takes, in ms. */
   latencyMs = 2;
@@ -96,14 +96,16 @@ export class SimNetwork {
   }
 
   /** TCP would send it again. Here the asker waits for its whole timeout, even if the network heals meanwhile. */
-  noteLost(host: string, { path, timeoutMs }: Question): void {
-    if (path === BEFORE_SNAPSHOT)
-      this.#awaitedUntilMs.set(machineAt(host), this.#scheduler.nowMs + timeoutMs);
+  noteLost(from: string, to: string, { path, timeoutMs }: Question): void {
+    if (path === FACTS_PATH)
+      this.#awaitedUntilMs.set(
+        `${machineAt(from)}>${machineAt(to)}`,
+        this.#scheduler.nowMs + timeoutMs,
+      );
   }
 
-  /** Whether a snapshot for this machine may still wait for a question that was lost. */
-  delaysSnapshot(machine: string): boolean {
-    return this.#scheduler.nowMs < (this.#awaitedUntilMs.get(machine) ?? 0);
+  awaitsLostFacts(from: string, to: string): boolean {
+    return this.#scheduler.nowMs < (this.#awaitedUntilMs.get(`${from}>${to}`) ?? 0);
   }
 
   isCut(from: string, to: string): boolean {
@@ -234,13 +236,13 @@ export class ProcessNetwork implements PeerNetwork {
     const asked = network.reach(this.#host, host);
     if (asked === undefined || asked.life.isHeld) {
       if (network.refuses(this.#host, host)) end(undefined, 'ECONNREFUSED');
-      else network.noteLost(host, request);
+      else network.noteLost(this.#host, host, request);
     } else if (asked.handler === undefined) {
       asked.waiting.push(() => this.#life.later(0, () => this.#deliver(host, request, end)));
     } else {
       network.awaitStreams();
       void askHandler(asked.handler, request).then((answer) => {
-        if (network.reach(this.#host, host) !== asked) network.noteLost(host, request);
+        if (network.reach(this.#host, host) !== asked) network.noteLost(this.#host, host, request);
         else this.#life.later(network.delayMs(`${host}>${this.#host}!`), () => end(answer));
       });
     }

@@ -70,7 +70,11 @@ export class ServiceCheck {
         (each) => isWell(each) && voters.includes(each.server?.memberId ?? 0n),
       );
       const isQuorumWell = this.#network.isWhole && well.length >= quorumOf(voters.length);
-      const isDelayed = this.#network.delaysSnapshot(machine.name);
+      const isDelayed = machines.some(
+        (sender) =>
+          sender.server?.raft.peers.sentSnapshots.byMember.get(server.memberId)?.inFlight &&
+          this.#network.awaitsLostFacts(sender.name, machine.name),
+      );
       if (!isQuorumWell || !isWell(machine) || isDelayed) this.#excusedMs.set(machine, nowMs);
       else if (nowMs - (this.#excusedMs.get(machine) ?? 0) > RETURN_MS)
         throw new Error(`${life} stays out of service, although it is well, and so is a quorum`);
