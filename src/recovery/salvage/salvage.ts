@@ -297,12 +297,12 @@ export class Salvage {
 
   /** Only a whole WAL shows that nothing came after a state: the metadata can lose its log without a trace. */
   #mayLackEntries({ index }: Draft): boolean {
-    const { lastIndex, commit, isCutShort } = this.#log;
-    return isCutShort || index !== Math.max(lastIndex, commit);
+    const { lastIndex, commit, isCutShort, isEndInDoubt } = this.#log;
+    return isCutShort || isEndInDoubt || index !== Math.max(lastIndex, commit);
   }
 
   async #sourceNotes({ index }: Draft, survey: StoreRemains): Promise<string[]> {
-    const { lastIndex, commit, isCutShort, damagedFiles } = this.#log;
+    const { lastIndex, commit, isCutShort, isEndInDoubt, damagedFiles } = this.#log;
     const { backendPath, walDirectory, others } = this.#source;
     const notes = [...survey.damagedFiles, ...damagedFiles].map(
       (path) => `${path} is damaged or incomplete`,
@@ -314,10 +314,14 @@ export class Salvage {
       notes.push(`there is no WAL in ${walDirectory}: the last writes may be missing`);
     else if (isCutShort || lastIndex < Math.max(index, commit)) {
       notes.push('the end of the WAL is lost: the last writes may be missing');
-    } else if (index > Math.max(commit, survey.index)) {
-      notes.push(
-        'the last entries of the WAL are included, although they may not have been acknowledged',
-      );
+    } else {
+      if (isEndInDoubt)
+        notes.push('the end of the WAL cannot be verified: the last writes may be missing');
+      if (index > Math.max(commit, survey.index)) {
+        notes.push(
+          'the last entries of the WAL are included, although they may not have been acknowledged',
+        );
+      }
     }
     return [
       ...notes,

@@ -8,11 +8,13 @@ import { RESTORED_TERM } from './log-reach.js';
 import { RECORD_CRC, RECORD_ENTRY, RECORD_SNAPSHOT, RECORD_STATE } from './record-encoder.js';
 import { FRAME_BYTES, readHead } from './record-reader.js';
 import { listSegments, type Segment } from './segments.js';
-import { readSyncMark } from './sync-mark.js';
+import { readSyncMark, syncMarkPath } from './sync-mark.js';
 import { decodeWalSnapshot } from './wal-snapshot.js';
 
 /** A segment is read at once. It has 64 MB and its last write. */
 const CHUNK_BYTES = 1 << 30;
+/** Field 4, which only an entry has. */
+const ENTRY_DATA_TAG = 0x22;
 
 /** Entries of one term that follow each other. */
 interface Run {
@@ -30,6 +32,7 @@ export class LogRemains {
   readonly #segments: readonly Segment[];
   readonly #runs: Run[] = [];
   #end = { sequence: 0, offset: 0 };
+  #hasDamageAfterEntry = false;
   /** A snapshot of a leader, and what was committed before it. */
   #offered: { readonly index: number; readonly commit: number } | undefined;
   readonly damagedFiles = new Set<string>();
@@ -38,6 +41,8 @@ export class LogRemains {
   isRestored = false;
   /** The WAL was once durable beyond its last readable record. */
   isCutShort = false;
+  /** Damage after the last readable entry, or of the sync mark, may hide further entries. */
+  isEndInDoubt = false;
 
   private constructor(disk: Disk, segments: readonly Segment[]) {
     this.#disk = disk;
@@ -50,6 +55,9 @@ export class LogRemains {
     for await (const records of log.#files())
       for (const [type, fields] of records) log.#take(type, fields);
     log.isCutShort = mark?.isAfter(log.#end.sequence, log.#end.offset) ?? false;
+    const isMarkDamaged = mark === undefined && (await disk.exists(syncMarkPath(directory)));
+    if (isMarkDamaged) log.damagedFiles.add(syncMarkPath(directory));
+    log.isEndInDoubt = log.#hasDamageAfterEntry || isMarkDamaged;
     return log;
   }
 
@@ -91,6 +99,7 @@ export class LogRemains {
         this.#offered = { index, commit: this.commit };
     } else if (type === RECORD_ENTRY) {
       const { index, term } = decodeEntry(fields);
+      this.#hasDamageAfterEntry = false;
       this.#cutAfter(
         this.#offered && index > this.#offered.index ? this.#offered.commit : index - 1,
       );
@@ -115,7 +124,7 @@ export class LogRemains {
         }
       } catch (error) {
         if (!isUnreadable(error)) throw error;
-        this.damagedFiles.add(segment.path);
+        this.#noteDamage(segment.path);
       }
     }
   }
@@ -129,7 +138,7 @@ export class LogRemains {
       const end = start + sizeBytes;
       const head = end <= bytes.length ? readHead(bytes, start, end) : undefined;
       if (head?.dataEnd !== end) {
-        this.damagedFiles.add(path);
+        this.#noteDamage(path);
         continue;
       }
       const { type, dataStart } = head;
@@ -139,8 +148,13 @@ export class LogRemains {
       if (isSound && hasShapeOf(type, bytes.subarray(dataStart, end))) {
         this.#end = { sequence, offset: start };
         yield [type, new ProtoReader(bytes, dataStart, end)];
-      } else this.damagedFiles.add(path);
+      } else this.#noteDamage(path);
     }
+  }
+
+  #noteDamage(path: string): void {
+    this.damagedFiles.add(path);
+    this.#hasDamageAfterEntry = true;
   }
 }
 
@@ -151,9 +165,18 @@ function hasShapeOf(type: number, data: Buffer): boolean {
     if (type === RECORD_STATE) decodeHardState(fields);
     if (type === RECORD_SNAPSHOT) decodeWalSnapshot(fields);
     if (type === RECORD_ENTRY) decodeEntry(fields);
-    return true;
+    return type === RECORD_ENTRY || !hasEntryData(new ProtoReader(data));
   } catch (error) {
     if (error instanceof WireError) return false;
     throw error;
   }
+}
+
+function hasEntryData(fields: ProtoReader): boolean {
+  while (!fields.isAtEnd) {
+    const tag = fields.tag();
+    if (tag === ENTRY_DATA_TAG) return true;
+    fields.skip(tag);
+  }
+  return false;
 }

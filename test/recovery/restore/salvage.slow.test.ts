@@ -65,6 +65,14 @@ const moveTo =
   };
 const loseStore: Damage = (dataDir) => rmSync(join(dataDir, 'member/backend'), { recursive: true });
 
+/** Overwrites the last entry and what follows it. */
+const spoilEnd: Damage = (dataDir) => {
+  const path = filesIn(dataDir, '.wal')[0] ?? assert.fail();
+  const bytes = readFileSync(path);
+  const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
+  writeFileSync(path, bytes.fill('X', bytes.indexOf(textOf(KEYS - 1)), end));
+};
+
 const interruptRepair: Damage = (dataDir) => {
   renameSync(join(dataDir, 'member/backend'), join(dataDir, 'member/backend.damaged'));
   mkdirSync(join(dataDir, 'member/backend'));
@@ -124,6 +132,12 @@ const CASES: [string, Damage[], number, RegExp][] = [
   [
     'only a log without its end is left',
     [loseStore, spoil('.wal', 59)],
+    KEYS - 1,
+    /the last writes may be missing/,
+  ],
+  [
+    'only a log without its end and its sync mark is left',
+    [loseStore, spoilEnd, lose('synced')],
     KEYS - 1,
     /the last writes may be missing/,
   ],

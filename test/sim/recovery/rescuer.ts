@@ -245,7 +245,9 @@ export class Rescuer {
     const { isExact, revision, notes } = salvaged;
     this.#note(`has revision ${revision}: ${notes.join('; ')}`);
     this.mayHaveLostUsers ||= /authentication may be off/.test(notes.join());
-    const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(notes.join());
+    // A torn write raises that doubt too, and excuses no loss.
+    const warnings = notes.filter((note) => !note.includes('WAL cannot be verified'));
+    const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(warnings.join());
     this.#ledger.keepOnly((receipt) => hasAll || (isExact && receipt.revision <= revision));
     this.#simulation.beginHistory();
     return salvaged;

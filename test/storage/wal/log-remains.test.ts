@@ -1,0 +1,80 @@
+/** What is read from a damaged WAL has the last entry, or says that it may not. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { silentLogger } from '../../../src/base/logger.js';
+import { promised } from '../../../src/storage/disk.js';
+import { createWal, syncMarkPath } from '../../../src/storage/wal/index.js';
+import { LogRemains } from '../../../src/storage/wal/log-remains.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { MemoryDisk } from '../support/memory-disk.js';
+
+const SEGMENT = '/wal/0000000000000000-0000000000000000.wal';
+const MARK = syncMarkPath('/wal');
+/** Member 7 of cluster 8. */
+const METADATA = Buffer.from([0x08, 7, 0x10, 8]);
+const LAST = 3;
+
+const usedBytes = (bytes: Buffer): number => bytes.findLastIndex((byte) => byte !== 0) + 1;
+
+/** As after a kill: each entry is followed by a state that commits only the entry before it. */
+async function logOf(keepsSyncMark: boolean) {
+  const disk = new MemoryDisk();
+  const wal = await createWal(
+    { directory: '/wal', segmentSizeBytes: 1024, keepsSyncMark },
+    { disk, clock: new ManualClock(), logger: silentLogger },
+    METADATA,
+  );
+  let lastWriteAt = 0;
+  for (let index = 1; index <= LAST; index++) {
+    lastWriteAt = usedBytes(disk.content(SEGMENT));
+    const entry = { type: 0 as const, term: 1, index, data: Buffer.from('a write') };
+    await promised((done) => wal.append({ term: 1, vote: 7n, commit: index - 1 }, [entry], done));
+  }
+  await wal.close();
+  return { disk, whole: Buffer.from(disk.content(SEGMENT)), lastWriteAt };
+}
+
+async function assertLossIsNoticed(disk: MemoryDisk, damage: string): Promise<boolean> {
+  const log = await LogRemains.read(disk, '/wal');
+  const isLost = log.lastIndex < LAST;
+  assert.ok(!isLost || log.isCutShort || log.isEndInDoubt || log.commit >= LAST, damage);
+  return isLost;
+}
+
+for (const keepsSyncMark of [true, false]) {
+  const kind = `a WAL ${keepsSyncMark ? 'with' : 'without'} a sync mark`;
+
+  test(`${kind} leaves no doubt about its end if that is whole`, async () => {
+    const { disk, whole } = await logOf(keepsSyncMark);
+    const damagedEarlier = Buffer.from(whole);
+    damagedEarlier.write('X', whole.indexOf('a write'));
+    for (const bytes of [whole, damagedEarlier]) {
+      disk.setContent(SEGMENT, bytes);
+      const log = await LogRemains.read(disk, '/wal');
+      assert.deepEqual([log.lastIndex, log.isCutShort, log.isEndInDoubt], [LAST, false, false]);
+    }
+  });
+
+  test(`${kind} does not lose its last entry unnoticed, whichever bit flips`, async () => {
+    const { disk, whole, lastWriteAt } = await logOf(keepsSyncMark);
+    let losses = 0;
+    for (let at = lastWriteAt; at < usedBytes(whole); at++) {
+      for (let bit = 0; bit < 8; bit++) {
+        const damaged = Buffer.from(whole);
+        damaged[at] = whole.readUInt8(at) ^ (1 << bit);
+        disk.setContent(SEGMENT, damaged);
+        if (await assertLossIsNoticed(disk, `bit ${bit} of byte ${at}`)) losses++;
+      }
+    }
+    assert.ok(losses > 100);
+  });
+}
+
+test('a WAL does not lose its end unnoticed together with its sync mark', async () => {
+  const { disk, whole, lastWriteAt } = await logOf(true);
+  disk.setContent(MARK, Buffer.alloc(disk.content(MARK).length, 0xff));
+  for (const damaged of [whole.subarray(0, lastWriteAt), Buffer.from(whole).fill(0, lastWriteAt)]) {
+    disk.setContent(SEGMENT, damaged);
+    assert.ok(await assertLossIsNoticed(disk, `${damaged.length} bytes`));
+  }
+});
