@@ -1,7 +1,7 @@
 import { crc32c } from '../../base/crc32c.js';
 import { ProtoReader, WireError } from '../../proto/wire.js';
 import type { Entry } from '../../raft/types.js';
-import type { Disk } from '../disk.js';
+import { type Disk, hasCode } from '../disk.js';
 import { decodeEntry, decodeHardState } from '../raft-codec.js';
 import { isUnreadable, readPastErrors } from '../read-past-errors.js';
 import { RESTORED_TERM } from './log-reach.js';
@@ -32,6 +32,8 @@ export class LogRemains {
   readonly #segments: readonly Segment[];
   readonly #runs: Run[] = [];
   #end = { sequence: 0, offset: 0 };
+  /** The running checksum of the last record that was read. */
+  #crc = 0;
   #hasDamageAfterEntry = false;
   /** A snapshot of a leader, and what was committed before it. */
   #offered: { readonly index: number; readonly commit: number } | undefined;
@@ -55,8 +57,10 @@ export class LogRemains {
     for await (const records of log.#files())
       for (const [type, fields] of records) log.#take(type, fields);
     log.isCutShort = mark?.isAfter(log.#end.sequence, log.#end.offset) ?? false;
-    const isMarkDamaged = mark === undefined && (await disk.exists(syncMarkPath(directory)));
-    if (isMarkDamaged) log.damagedFiles.add(syncMarkPath(directory));
+    const markPath = syncMarkPath(directory);
+    // A kill can leave an empty mark.
+    const isMarkDamaged = mark === undefined && (await mayHaveContent(disk, markPath));
+    if (isMarkDamaged) log.damagedFiles.add(markPath);
     log.isEndInDoubt = log.#hasDamageAfterEntry || isMarkDamaged;
     return log;
   }
@@ -117,11 +121,16 @@ export class LogRemains {
   }
 
   async *#files(): AsyncGenerator<Iterable<[number, ProtoReader]>> {
+    this.#crc = 0;
     for (const segment of this.#segments) {
       try {
-        for await (const bytes of readPastErrors(this.#disk, segment.path, CHUNK_BYTES)) {
-          yield this.#recordsOf(segment, bytes);
-        }
+        let unreadableEnd = 0;
+        const chunks = readPastErrors(this.#disk, segment.path, CHUNK_BYTES, (offset) => {
+          unreadableEnd = offset;
+        });
+        for await (const bytes of chunks) yield this.#recordsOf(segment, bytes);
+        const readEnd = this.#end.sequence === segment.sequence ? this.#end.offset : 0;
+        if (unreadableEnd > readEnd) this.#noteDamage(segment.path);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         this.#noteDamage(segment.path);
@@ -131,8 +140,8 @@ export class LogRemains {
 
   /** Each record stores the running checksum, so the one before it is enough to verify it. */
   *#recordsOf({ path, sequence }: Segment, bytes: Buffer): Generator<[number, ProtoReader]> {
-    let crc = 0;
-    for (let start = FRAME_BYTES; start < bytes.length; start += FRAME_BYTES) {
+    let start = FRAME_BYTES;
+    for (; start < bytes.length; start += FRAME_BYTES) {
       const sizeBytes = bytes.readUInt32LE(start - FRAME_BYTES);
       if (sizeBytes === 0) continue;
       const end = start + sizeBytes;
@@ -142,20 +151,30 @@ export class LogRemains {
         continue;
       }
       const { type, dataStart } = head;
-      const isSound = type === RECORD_CRC || crc32c(bytes, crc, dataStart, end) === head.crc;
-      crc = head.crc;
+      const isSound = type === RECORD_CRC || crc32c(bytes, this.#crc, dataStart, end) === head.crc;
+      // A segment begins with the checksum at which the one before it ended.
+      if (type === RECORD_CRC && head.crc !== this.#crc) this.#hasDamageAfterEntry = true;
+      this.#crc = head.crc;
       start = Math.ceil(end / FRAME_BYTES) * FRAME_BYTES;
       if (isSound && hasShapeOf(type, bytes.subarray(dataStart, end))) {
         this.#end = { sequence, offset: start };
         yield [type, new ProtoReader(bytes, dataStart, end)];
       } else this.#noteDamage(path);
     }
+    if (bytes.subarray(start - FRAME_BYTES).some((byte) => byte !== 0)) this.#noteDamage(path);
   }
 
   #noteDamage(path: string): void {
     this.damagedFiles.add(path);
     this.#hasDamageAfterEntry = true;
   }
+}
+
+function mayHaveContent(disk: Disk, path: string): Promise<boolean> {
+  return disk.fileSizeBytes(path).then(
+    (sizeBytes) => sizeBytes > 0,
+    (error: unknown) => !hasCode(error, 'ENOENT'),
+  );
 }
 
 /** No checksum covers the type of a record. */

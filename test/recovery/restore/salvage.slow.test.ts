@@ -139,7 +139,7 @@ const CASES: [string, Damage[], number, RegExp][] = [
     'only a log without its end and its sync mark is left',
     [loseStore, spoilEnd, lose('synced')],
     KEYS - 1,
-    /the last writes may be missing/,
+    /the last writes may be missing.*authentication may be off/s,
   ],
   ['the member was set aside', [moveTo('member.damaged-1')], KEYS, /holds all/],
   [

@@ -244,10 +244,14 @@ export class Rescuer {
     if (salvaged === undefined || salvaged.revision <= FIRST_REVISION) return undefined;
     const { isExact, revision, notes } = salvaged;
     this.#note(`has revision ${revision}: ${notes.join('; ')}`);
-    this.mayHaveLostUsers ||= /authentication may be off/.test(notes.join());
-    // A torn write raises that doubt too, and excuses no loss.
+    // A torn write puts the end of the WAL in doubt too, and that alone excuses no loss.
     const warnings = notes.filter((note) => !note.includes('WAL cannot be verified'));
-    const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(warnings.join());
+    const said = warnings.join();
+    const doubtsSettings =
+      warnings.length === notes.length ||
+      /--skip-gaps|writes after revision|without their metadata|missing or outdated/.test(said);
+    this.mayHaveLostUsers ||= doubtsSettings && /authentication may be off/.test(said);
+    const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(said);
     this.#ledger.keepOnly((receipt) => hasAll || (isExact && receipt.revision <= revision));
     this.#simulation.beginHistory();
     return salvaged;
