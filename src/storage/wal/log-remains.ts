@@ -153,7 +153,8 @@ export class LogRemains {
       const { type, dataStart } = head;
       const isSound = type === RECORD_CRC || crc32c(bytes, this.#crc, dataStart, end) === head.crc;
       // A segment begins with the checksum at which the one before it ended.
-      if (type === RECORD_CRC && head.crc !== this.#crc) this.#hasDamageAfterEntry = true;
+      if (type === RECORD_CRC && head.crc !== this.#crc && path !== this.#segments[0]?.path)
+        this.#hasDamageAfterEntry = true;
       this.#crc = head.crc;
       start = Math.ceil(end / FRAME_BYTES) * FRAME_BYTES;
       if (isSound && hasShapeOf(type, bytes.subarray(dataStart, end))) {

@@ -92,6 +92,13 @@ test('an entry that has filled its segment is not lost unnoticed', async () => {
   }
 });
 
+test('a WAL whose entries were all purged is not in doubt', async () => {
+  const { disk } = await logOf(true, Buffer.alloc(2000, 1));
+  await disk.remove(SEGMENT);
+  const log = await LogRemains.read(disk, '/wal');
+  assert.deepEqual([log.lastIndex, log.commit, log.isEndInDoubt], [0, LAST - 1, false]);
+});
+
 test('a WAL without a sync mark that ends within its last entry is in doubt', async () => {
   const { disk, whole, lastWriteAt } = await logOf(false);
   for (let size = lastWriteAt + 1; size < whole.lastIndexOf('a write'); size++) {
