@@ -12,6 +12,8 @@ import type { PoweredMachine } from './machine.js';
 
 /** Between two power failures. */
 const MAX_WORKLOADS = 10;
+/** With a slow disk. A sync takes up to five flushes, and a leader hands over when it has taken an election timeout. */
+export const SLOW_ELECTION_TIMEOUT_MS = 2500;
 /** A member grants no lease for less than 1.5 election timeouts, and the scenarios with a slow disk have long ones. */
 const SLOW_LEASE_SECONDS = 4;
 
@@ -48,7 +50,9 @@ export class MixedClients implements Clients {
     const compactions = { requested: new Set<number>(), acknowledged: 0 };
     this.#dice = dice;
     this.#parts = { observer: this.#observer, settlement: this.#settlement, compactions, dice };
-    this.#verifier = new Verifier(this.#parts);
+    this.#verifier = new Verifier(
+      hasSlowDisk ? { ...this.#parts, electionTimeoutMs: SLOW_ELECTION_TIMEOUT_MS } : this.#parts,
+    );
   }
 
   get acknowledged(): number {

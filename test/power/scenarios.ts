@@ -1,4 +1,5 @@
 import type { FileSystem } from '../support/loop-disk.js';
+import { SLOW_ELECTION_TIMEOUT_MS } from './clients.js';
 import type { PhaseName } from './phases.js';
 import type { Conditions, Trial } from './trial.js';
 
@@ -31,8 +32,7 @@ function slowDiskAt(role: 'leader' | 'follower'): Scenario {
   return {
     name: `slow-${role}`,
     sizes: [3],
-    // A sync takes up to five flushes, and a leader hands over when it has taken an election timeout.
-    conditions: { slowDiskAt: role, flags: ['--election-timeout=2500'] },
+    conditions: { slowDiskAt: role, flags: [`--election-timeout=${SLOW_ELECTION_TIMEOUT_MS}`] },
     begin: (trial) => trial.failDuring('answers ahead of the disk', true),
     phases: [
       'answers ahead of the disk',

@@ -36,6 +36,8 @@ export interface VerifierDependencies {
   readonly settlement: Settlement;
   readonly compactions: Compactions;
   readonly dice: Dice;
+  /** A new leader extends each lease by this, as in etcd. By default 1000. */
+  readonly electionTimeoutMs?: number;
 }
 
 /** Compares a restarted member with everything its clients know. */
@@ -184,10 +186,11 @@ export class Verifier {
   }
 
   private verifyLeases(answers: ReadonlyMap<bigint, LeaseAnswer>): void {
-    const { settlement } = this.dependencies;
+    const { settlement, electionTimeoutMs = 1000 } = this.dependencies;
+    const extensionSeconds = Math.floor(electionTimeoutMs / 1000);
     for (const [id, answer] of answers) {
       const lease = settlement.leases.get(id);
-      if (lease !== undefined) verifyLease(lease, answer, settlement.current);
+      if (lease !== undefined) verifyLease(lease, answer, settlement.current, extensionSeconds);
     }
   }
 }
@@ -199,7 +202,12 @@ interface LeaseAnswer {
   readonly atMs: number;
 }
 
-function verifyLease(lease: LeaseRecord, answer: LeaseAnswer, state: State): void {
+function verifyLease(
+  lease: LeaseRecord,
+  answer: LeaseAnswer,
+  state: State,
+  extensionSeconds: number,
+): void {
   const name = `lease ${lease.id}`;
   const isThere = answer.ttl !== -1;
   if (lease.outcome === 'unknown') lease.outcome = isThere ? 'applied' : 'lost';
@@ -212,7 +220,7 @@ function verifyLease(lease: LeaseRecord, answer: LeaseAnswer, state: State): voi
   assert.equal(lease.isRevokeAcknowledged, false, `${name} was revoked`);
   assert.equal(lease.endRevision, 0, `${name} had ended`);
   assert.equal(answer.granted, lease.ttlSeconds, `${name}: granted TTL`);
-  assert.ok(answer.ttl <= lease.ttlSeconds + 1, `${name} has ${answer.ttl} s left`);
+  assert.ok(answer.ttl <= lease.ttlSeconds + extensionSeconds, `${name} has ${answer.ttl} s left`);
   assert.deepEqual(answer.keys, keysOfLease(state, lease.id), `${name}: keys`);
 }
 
