@@ -49,7 +49,7 @@ export function createRaftNode(
       stampsProposals: options.stampsProposals ?? true,
       appliesAhead: options.appliesAhead ?? true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
-      maxCommittedSizeBytes: MAX_COMMITTED_BYTES,
+      maxCommittedSizeBytes: MAX_COMMITTED_BYTES.value,
       maxInflightBytes: MAX_INFLIGHT_BYTES,
     },
     {

@@ -3,6 +3,7 @@
  *
  *     npm run sim -- --minutes 60                 new seeds, on and on
  *     npm run sim -- --count 1000 --every 2       so many, every other one
+ *     npm run sim -- --minutes 60 --small         only the seeds that make limits small
  *     npm run sim -- --minutes 60 --witness       only two members with a witness
  *     npm run sim -- --minutes 60 --disasters     only runs with disasters; --features: the same clusters without
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
@@ -18,6 +19,7 @@ import { keep, readKept } from './kept.js';
 import { printer } from './printer.js';
 import { COMMANDS } from './recovery/coverage.js';
 import { type Outcome, reduce, simulate } from './run.js';
+import { scenarioOf } from './scenario.js';
 import { Situations } from './situations.js';
 
 const { values } = parseArgs({
@@ -33,6 +35,7 @@ const { values } = parseArgs({
     disasters: { type: 'boolean', default: false },
     features: { type: 'boolean', default: false },
     numbered: { type: 'boolean', default: false },
+    small: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
@@ -45,10 +48,11 @@ function print(seed: number, { simulation, transcript, error }: Outcome): void {
       `${scheduler.happenings} happenings, ${clients.load.operations.length} operations, ${clients.revisions.last} revisions`,
   );
   if (error === undefined) return;
-  const { members, features = [], witness, readers } = simulation.scenario;
+  const { members, features = [], witness, readers, limits = {} } = simulation.scenario;
   console.log(
     [`${members} members`, ...features, ...(witness ? ['witness'] : []), ...readers].join(', '),
   );
+  for (const [name, value] of Object.entries(limits)) console.log(`${name} = ${value}`);
   console.log(transcript.join('\n'));
   console.log(error);
 }
@@ -72,8 +76,13 @@ if (values.keep !== undefined && most !== 1) throw new Error('--keep takes one s
 const situations = new Situations();
 let failures = 0;
 let lives = 0;
+let skipped = 0;
 for (; lives < most && performance.now() < endMs; lives++) {
   const plan = { ...kept, seed: first + lives * every, bias, without, loggerOf };
+  if (values.small && Object.keys(scenarioOf(plan.seed, bias).limits ?? {}).length === 0) {
+    skipped++;
+    continue;
+  }
   const outcome = await simulate(plan);
   situations.add(outcome.simulation.situations);
   if (outcome.error !== undefined) failures++;
@@ -86,6 +95,6 @@ if (most > 1) {
   for (const [name, times] of situations.counts) console.log(`${times}`.padStart(8), name);
   console.log(situations.coverage.report([...PLAN_KINDS, ...COMMANDS], FAULT_NAMES).join('\n'));
   const step = every === 1 ? '' : `, every ${every}.`;
-  console.log(`${lives} seeds from ${first} on${step}, ${failures} failed`);
+  console.log(`${lives - skipped} seeds from ${first} on${step}, ${failures} failed`);
 }
 process.exit(failures === 0 ? 0 : 1);

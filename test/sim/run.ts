@@ -1,4 +1,5 @@
 import { Dice } from '../support/dice.js';
+import { brokenRelation, type Limits, useLimits } from '../support/limits.js';
 import { strike } from './faults.js';
 import { type Bias, type Scenario, type Step, scenarioOf } from './scenario.js';
 import { Simulation, type SimulationOptions } from './simulation.js';
@@ -9,8 +10,8 @@ export interface Plan {
   /** Takes the place of the scenario that seed and bias would choose. */
   readonly scenario?: Scenario;
   /**
-   * What is left out, steps by their number and readers by their name: a failure is easier to understand with
-   * less.
+   * What is left out, steps by their number, readers and small limits by their name: a failure is easier to
+   * understand with less.
    */
   readonly without?: ReadonlySet<string>;
   readonly loggerOf: SimulationOptions['loggerOf'];
@@ -31,7 +32,8 @@ export async function simulate(plan: Plan): Promise<Outcome> {
   const { seed, bias, without, loggerOf } = plan;
   const whole = plan.scenario ?? scenarioOf(seed, bias);
   const readers = whole.readers.filter((name) => without?.has(name) !== true);
-  const scenario = { ...whole, readers };
+  const scenario = { ...whole, readers, limits: limitsWithout(whole.limits, without) };
+  const restoreLimits = useLimits(scenario.limits);
   const simulation = new Simulation({ seed, scenario, loggerOf });
   const { transcript } = simulation;
   const parts: string[] = [...readers];
@@ -62,18 +64,36 @@ export async function simulate(plan: Plan): Promise<Outcome> {
   } catch (error) {
     simulation.note(simulation.describe());
     return outcome(error ?? new Error('failed with nothing'));
+  } finally {
+    restoreLimits();
   }
+}
+
+function limitsWithout(limits: Limits = {}, without?: ReadonlySet<string>): Limits {
+  return Object.fromEntries(Object.entries(limits).filter(([name]) => without?.has(name) !== true));
 }
 
 /** Leaves out one thing after the other as long as it still fails. */
 export async function reduce(plan: Plan, first: Outcome): Promise<Outcome> {
   let shortest = first;
-  const without = new Set(plan.without);
-  for (const part of first.parts) {
-    const shorter = await simulate({ ...plan, without: new Set([...without, part]) });
-    if (shorter.error === undefined) continue;
-    without.add(part);
+  let without = new Set(plan.without);
+  const { limits = {} } = first.simulation.scenario;
+  const failsWithout = async (parts: readonly string[]): Promise<boolean> => {
+    const more = new Set([...without, ...parts]);
+    if (brokenRelation(limitsWithout(limits, more)) !== undefined) return false;
+    const shorter = await simulate({ ...plan, without: more });
+    if (shorter.error === undefined) return false;
+    without = more;
     shortest = shorter;
-  }
+    return true;
+  };
+  // Few of the many limits matter, so they go by halves.
+  const leaveOut = async (names: readonly string[]): Promise<void> => {
+    if (names.length === 0 || (await failsWithout(names)) || names.length === 1) return;
+    await leaveOut(names.slice(0, names.length >> 1));
+    await leaveOut(names.slice(names.length >> 1));
+  };
+  for (const part of first.parts) await failsWithout([part]);
+  await leaveOut(Object.keys(limits));
   return shortest;
 }

@@ -1,5 +1,6 @@
 import type { ServerOptions } from '../../src/server/index.js';
 import { Dice } from '../support/dice.js';
+import { drawLimits, type Limits } from '../support/limits.js';
 import type { FaultName } from './faults.js';
 import { AFTERSHOCKS, THEMES } from './themes.js';
 
@@ -80,11 +81,16 @@ export interface Scenario {
   readonly hasDisasters?: boolean;
   /** Options that are not left to chance. */
   readonly server?: Partial<ServerOptions>;
+  /** The knobs that are small. In a bias: those that are not left to chance. */
+  readonly limits?: Limits;
 }
 
 /** What is to be so in every run: whoever looks for something finds it sooner. */
 export type Bias = Partial<Scenario>;
 
+const SMALL_LIMITS_PERCENT = 50;
+/** How many of the knobs are small then. One small limit can keep a load away from the next. */
+const SMALL_KNOBS_PERCENTS = [20, 50, 90];
 const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
 const PAIR_PERCENT = 5;
@@ -104,9 +110,15 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  * wrong in a short one too, and many of these pass in the same time.
  */
 export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
-  const drawn = withoutUndo(seed, bias);
+  const drawn = { ...withoutUndo(seed, bias), limits: limitsOf(seed, bias) };
   const hasUndo = bias.readers === undefined && new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT);
   return hasUndo ? { ...drawn, readers: [...drawn.readers, 'undo'] } : drawn;
+}
+
+function limitsOf(seed: number, { limits = {} }: Bias): Limits {
+  const dice = new Dice(`${seed} limits`);
+  if (!dice.chance(SMALL_LIMITS_PERCENT)) return limits;
+  return drawLimits(seed, dice.oneOf(SMALL_KNOBS_PERCENTS), limits);
 }
 
 function withoutUndo(seed: number, bias: Bias): Scenario {

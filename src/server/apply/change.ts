@@ -1,4 +1,5 @@
 import type { RequestAccess } from '../../auth/index.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import type { ApplyResult } from '../kv/results.js';
 import type { MemberState } from '../state/state.js';
@@ -39,4 +40,4 @@ export interface ApplyContext extends MemberState {
 /**
  * Keys that a large change processes per turn: some milliseconds. Changes of fewer keys are made in one step.
  */
-export const KEYS_PER_TURN = 4096;
+export const KEYS_PER_TURN = knob('change.KEYS_PER_TURN', 4096, [1, 1, 2, 5]);

@@ -81,7 +81,7 @@ export class AppendGate {
   get aheadShare(): number {
     const { applies, durable, unapplied } = this.#dependencies;
     if (applies.index < durable.index) return 0;
-    return unapplied.sizeBytes / Math.min(this.#maxUnappliedBytes, MAX_COMMITTED_BYTES);
+    return unapplied.sizeBytes / Math.min(this.#maxUnappliedBytes, MAX_COMMITTED_BYTES.value);
   }
 
   /** Throws like {@link RawNode.step}. */

@@ -1,12 +1,17 @@
 import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import { type Entry, EntryType, type Message, type RawNode } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import { timelineOfEntry } from '../state/timeline-entry.js';
 import type { DurableLog } from './durable-log.js';
 
 /** Limit of the entries that Raft has passed on and that are not both applied and durable yet. A leader's window is as large. */
-export const MAX_COMMITTED_BYTES = 32 * 1024 * 1024;
+export const MAX_COMMITTED_BYTES = knob(
+  'apply-queue.MAX_COMMITTED_BYTES',
+  32 << 20,
+  [200, 1000, 4000],
+);
 /** Time for applying entries per turn, so that other work, above all heartbeats, can run. */
 const APPLY_SLICE_MS = 5;
 

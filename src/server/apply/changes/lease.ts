@@ -32,7 +32,7 @@ export function decideLeaseGrant(context: ApplyContext, request: LeaseGrantReque
  */
 export function decideLeaseRevoke(context: ApplyContext, id: bigint): Change | Promise<Change> {
   const keys = context.lessor.keysOf(id);
-  if (keys.length <= KEYS_PER_TURN) {
+  if (keys.length <= KEYS_PER_TURN.value) {
     return revocation(context, id, keys.sort(compareBytewise).map(deletionOf));
   }
   return sortedInTurns(keys, context.nextTurn).then((order) =>
@@ -85,7 +85,7 @@ async function sortedInTurns(
   keys: readonly string[],
   nextTurn: ApplyContext['nextTurn'],
 ): Promise<Uint32Array> {
-  const slice = new Slice(KEYS_PER_TURN);
+  const slice = new Slice(KEYS_PER_TURN.value);
   const compare = (a: number, b: number): number =>
     compareBytewise(keys[a] as string, keys[b] as string);
   const sorting = sortInSteps(keys.length, compare, 1, slice);

@@ -59,7 +59,7 @@ export function commitWrites(
   writes: readonly TxnWrite[],
 ): Promise<void> | undefined {
   const { store } = context;
-  const isLarge = touchedKeys(context, writes) > KEYS_PER_TURN || keepsMany(writes);
+  const isLarge = touchedKeys(context, writes) > KEYS_PER_TURN.value || keepsMany(writes);
   if (isLarge) return commitInTurns(context, writes);
   const transaction = store.begin();
   for (const write of writes) carryOut(store, transaction, write);
@@ -115,13 +115,13 @@ export async function commitInTurns(
     } else {
       trace.changesBefore = transaction.changes;
       for (let from: string | undefined = key; from !== undefined; ) {
-        from = transaction.deleteSome(from, end, KEYS_PER_TURN);
+        from = transaction.deleteSome(from, end, KEYS_PER_TURN.value);
         if (from !== undefined) await nextTurn();
       }
       trace.deleted = transaction.changes - trace.changesBefore;
       sinceTurn += trace.deleted;
     }
-    if (++sinceTurn >= KEYS_PER_TURN) {
+    if (++sinceTurn >= KEYS_PER_TURN.value) {
       sinceTurn = 0;
       await nextTurn();
     }

@@ -1,0 +1,40 @@
+import { invariant } from './invariant.js';
+
+/**
+ * A size, count or time that only chooses a path or ends a turn: clients get the same answers with each of its values.
+ * Tests make it small, so that small loads run the code of large ones (docs/simulation.md). A limit that refuses work
+ * is not a knob. Nothing in `src/` changes a knob.
+ */
+export interface Knob {
+  /** The file and the constant, such as `apply-queue.APPLY_SLICE_MS`. */
+  readonly name: string;
+  /** Read it where it is used. A constant that is computed from it would not shrink with it. */
+  readonly value: number;
+  readonly production: number;
+  /** The values that tests choose from. */
+  readonly small: readonly number[];
+}
+
+/** What the code assumes about several knobs. */
+export interface KnobRelation {
+  readonly rule: string;
+  readonly holds: () => boolean;
+}
+
+/** Everything that the loaded modules have declared. */
+export const declared = { knobs: [] as Knob[], relations: [] as KnobRelation[] };
+
+export function knob(name: string, production: number, small: readonly number[]): Knob {
+  const created = { name, value: production, production, small };
+  declared.knobs.push(created);
+  return created;
+}
+
+/**
+ * Asserts a relation between limits. Tests choose only values for which it holds.
+ * @throws InvariantError
+ */
+export function relate(rule: string, holds: () => boolean): void {
+  invariant(holds(), rule);
+  declared.relations.push({ rule, holds });
+}
