@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 import type { ValueLog } from './value-log.js';
 
 /**
@@ -6,11 +7,11 @@ import type { ValueLog } from './value-log.js';
  * generation. With 2 MiB they survived until a full collection, and 200 writes a second caused one
  * every ten seconds.
  */
-export const LEAST_CACHE_BYTES = 64 << 10;
+export const LEAST_CACHE_BYTES = knob('cache-budget.LEAST_CACHE_BYTES', 64 << 10, [0, 300, 2000]);
 /**
  * After each such period, the cache shrinks by up to half if less was read from it than it holds.
  */
-const REVIEW_INTERVAL_MS = 10_000;
+const REVIEW_INTERVAL_MS = knob('cache-budget.REVIEW_INTERVAL_MS', 10_000, [50, 500]);
 
 /**
  * Sets the size of the cache for records, between {@link LEAST_CACHE_BYTES} and its ceiling. Cache
@@ -30,7 +31,7 @@ export class CacheBudget {
 
   constructor(log: ValueLog, mostBytes: number, clock: Clock, onShrunk: () => void) {
     this.#log = log;
-    this.#leastBytes = Math.min(mostBytes, LEAST_CACHE_BYTES);
+    this.#leastBytes = Math.min(mostBytes, LEAST_CACHE_BYTES.value);
     log.budgetBytes = this.#leastBytes;
     this.#mostBytes = mostBytes;
     this.#clock = clock;
@@ -71,6 +72,6 @@ export class CacheBudget {
       this.#log.trim();
       this.#onShrunk();
       this.#planReview();
-    }, REVIEW_INTERVAL_MS);
+    }, REVIEW_INTERVAL_MS.value);
   }
 }

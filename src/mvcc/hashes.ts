@@ -1,4 +1,5 @@
 import { type Clock, nextTurn } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 import { SharedWork } from '../base/shared-work.js';
 import { Bucket } from '../storage/backend/index.js';
 import { CompactedError, FutureRevisionError, StoreClosedError } from './errors.js';
@@ -15,7 +16,7 @@ import type { KeyValueHash, RecordStore } from './types.js';
 /** Number of compaction hashes that are kept, in memory only. */
 export const MAX_STORED = 10;
 /** Index entries processed per turn of the event loop. */
-const ENTRIES_PER_TURN = 20_000;
+const ENTRIES_PER_TURN = knob('hashes.ENTRIES_PER_TURN', 20_000, [1]);
 
 export interface HashesDependencies {
   space: KeySpace;
@@ -130,7 +131,7 @@ export class Hashes {
           if (isKept(leaf.entryAt(index))) return true;
         }
         seen += leaf.length;
-        if (seen < ENTRIES_PER_TURN) continue;
+        if (seen < ENTRIES_PER_TURN.value) continue;
         resumeAt = leaf.next?.keyAt(0);
         break;
       }

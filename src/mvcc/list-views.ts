@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { ownCopy } from '../base/free-buffer.js';
+import { knob } from '../base/knob.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
 import { Semaphore } from '../base/semaphore.js';
 import { Bucket } from '../storage/backend/index.js';
@@ -11,7 +12,11 @@ import type { RecordStore, RecordView } from './types.js';
 /** A view keeps LevelDB's two memtables of its moment in memory. */
 const VIEW_BYTES = 16 << 20;
 /** If lists need more views, the compaction waits until one is closed. */
-export const MAX_LIST_VIEWS = Math.floor(memoryLimitBytes(8 * VIEW_BYTES, 1 / 8) / VIEW_BYTES);
+export const MAX_LIST_VIEWS = knob(
+  'list-views.MAX_LIST_VIEWS',
+  Math.floor(memoryLimitBytes(8 * VIEW_BYTES, 1 / 8) / VIEW_BYTES),
+  [1],
+);
 /** A view keeps replaced table files on disk, so a slow client must not have it for long. */
 export const VIEW_LIFETIME_MS = 10 * 60_000;
 
@@ -24,7 +29,7 @@ export interface ListViewsDependencies {
 /** Views of the record store, in which lists that are being sent find the records that a compaction has removed. */
 export class ListViews {
   readonly #dependencies: ListViewsDependencies;
-  readonly #places = new Semaphore(MAX_LIST_VIEWS);
+  readonly #places = new Semaphore(MAX_LIST_VIEWS.value);
   readonly #open = new Set<ListView>();
 
   constructor(dependencies: ListViewsDependencies) {

@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 import { Scope } from '../base/scope.js';
 import { Semaphore } from '../base/semaphore.js';
 import { TurnQueue } from '../base/turn-queue.js';
@@ -24,14 +25,14 @@ const PART_OF_TAKEN_TURN = 1 / 32;
  * Limit of concurrent long reads; others wait. Each one keeps its results in memory, and a client can request
  * the whole store a thousand times in one packet.
  */
-export const MAX_UNDER_WAY = 16;
+export const MAX_UNDER_WAY = knob('long-reads.MAX_UNDER_WAY', 16, [1, 2]);
 
 /** Runs reads that take more than one turn of the event loop. Only one of them runs in each turn. */
 export class LongReads {
   readonly #sliceWork: number;
   readonly #dependencies: LongReadsDependencies;
   /** Reads that wait until they may start, in the order of their calls. */
-  readonly #places = new Semaphore(MAX_UNDER_WAY);
+  readonly #places = new Semaphore(MAX_UNDER_WAY.value);
   /** Started reads wait here for their next turn. */
   readonly #turns: TurnQueue;
   readonly #rests: Scope;

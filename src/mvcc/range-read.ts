@@ -1,3 +1,4 @@
+import { knob } from '../base/knob.js';
 import { CompactedError, FutureRevisionError } from './errors.js';
 import { completeRevision, KeyCount } from './key-index/key-count.js';
 import { ALL_CHANGES, type KeyEntry, type LocatedRevision } from './key-index/key-entry.js';
@@ -20,7 +21,24 @@ interface ReadLimits {
 }
 
 /** Some milliseconds, even on a slow disk. */
-const SMALL: ReadLimits = { records: 1000, sizeBytes: 4 << 20, examinedKeys: 4000, fetches: 2 };
+const SMALL_RECORDS = knob('range-read.SMALL_RECORDS', 1000, [0, 2]);
+const SMALL_BYTES = knob('range-read.SMALL_BYTES', 4 << 20, [0, 50]);
+const SMALL_EXAMINED_KEYS = knob('range-read.SMALL_EXAMINED_KEYS', 4000, [1, 5]);
+const SMALL_FETCHES = knob('range-read.SMALL_FETCHES', 2, [0, 1]);
+const SMALL: ReadLimits = {
+  get records() {
+    return SMALL_RECORDS.value;
+  },
+  get sizeBytes() {
+    return SMALL_BYTES.value;
+  },
+  get examinedKeys() {
+    return SMALL_EXAMINED_KEYS.value;
+  },
+  get fetches() {
+    return SMALL_FETCHES.value;
+  },
+};
 const { POSITIVE_INFINITY: ANY } = Number;
 const NO_LIMITS: ReadLimits = { records: ANY, sizeBytes: ANY, examinedKeys: ANY, fetches: ANY };
 
@@ -101,9 +119,10 @@ function readMany(
   result.more = wanted < result.count;
   const maxExamined = tree.examinedKeys + limits.examinedKeys;
   const maxFetches = records.fetches + limits.fetches;
+  const maxBytes = limits.sizeBytes;
   const revision = completeRevision(read);
   for (let { leaf, index } = tree.seek(read.range.start); result.records.length < wanted; index++) {
-    const isTooLarge = result.sizeBytes > limits.sizeBytes || records.fetches >= maxFetches;
+    const isTooLarge = result.sizeBytes > maxBytes || records.fetches >= maxFetches;
     if (isTooLarge || ++tree.examinedKeys > maxExamined) return false;
     if (index >= leaf.length || leaf.isEmptyFrom(revision)) {
       // The count guarantees that there is a next leaf.

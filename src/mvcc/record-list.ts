@@ -1,13 +1,15 @@
 import { freeBuffer } from '../base/free-buffer.js';
+import { knob, relate } from '../base/knob.js';
 import { varintSize } from '../base/varint.js';
 
 /** Numbers per record: the index of its buffer, its start there, and its length. */
 const NUMBERS_PER_RECORD = 3;
-const INITIAL_RECORDS = 8;
+const INITIAL_RECORDS = knob('record-list.INITIAL_RECORDS', 8, [1]);
 /** Small records with their own buffers are copied to shared chunks of this size. */
-const CHUNK_BYTES = 64 * 1024;
-const LARGE_RECORD_BYTES = 4096;
-const MAX_FIRST_CHUNK_BYTES = 1024;
+const CHUNK_BYTES = knob('record-list.CHUNK_BYTES', 64 * 1024, [32, 100, 4096]);
+const LARGE_RECORD_BYTES = knob('record-list.LARGE_RECORD_BYTES', 4096, [0, 30]);
+const MAX_FIRST_CHUNK_BYTES = knob('record-list.MAX_FIRST_CHUNK_BYTES', 1024, [1, 50]);
+relate('a small record fits into a chunk', () => LARGE_RECORD_BYTES.value <= CHUNK_BYTES.value);
 /** In place of a buffer's index: the record is on disk, and its start is a position in `#stored`. */
 const ON_DISK = 2 ** 31 - 1;
 /** Numbers per such record: main revision, code and row. */
@@ -53,7 +55,7 @@ export class RecordList implements Iterable<Buffer> {
   #chunk: Buffer | undefined;
   #chunkUsed = 0;
 
-  constructor(expectedRecords = INITIAL_RECORDS) {
+  constructor(expectedRecords = INITIAL_RECORDS.value) {
     this.#places = new Uint32Array(Math.max(1, expectedRecords) * NUMBERS_PER_RECORD);
   }
 
@@ -72,7 +74,9 @@ export class RecordList implements Iterable<Buffer> {
     const start = this.#storedEnd;
     this.#storedEnd += NUMBERS_PER_STORED;
     if (start === this.#stored.length) {
-      const larger = new Float64Array(Math.max(start * 2, INITIAL_RECORDS * NUMBERS_PER_STORED));
+      const larger = new Float64Array(
+        Math.max(start * 2, INITIAL_RECORDS.value * NUMBERS_PER_STORED),
+      );
       larger.set(this.#stored);
       this.#stored = larger;
     }
@@ -111,7 +115,7 @@ export class RecordList implements Iterable<Buffer> {
     this.storedCount--;
     this.storedBytes -= record.length;
     this.#filled ??= [];
-    if (record.length > LARGE_RECORD_BYTES) this.#filled.push(record);
+    if (record.length > LARGE_RECORD_BYTES.value) this.#filled.push(record);
     else freeBuffer(record);
   }
 
@@ -136,13 +140,14 @@ export class RecordList implements Iterable<Buffer> {
 
   #keep(at: number, record: Buffer): void {
     const { length } = record;
-    if (length > LARGE_RECORD_BYTES) {
+    if (length > LARGE_RECORD_BYTES.value) {
       this.#place(at, record, 0);
       return;
     }
     if (this.#chunk === undefined || this.#chunkUsed + length > this.#chunk.length) {
       // A list with only one record needs no full chunk.
-      const size = this.length === 1 ? Math.max(length, MAX_FIRST_CHUNK_BYTES) : CHUNK_BYTES;
+      const size =
+        this.length === 1 ? Math.max(length, MAX_FIRST_CHUNK_BYTES.value) : CHUNK_BYTES.value;
       this.#chunk = Buffer.allocUnsafeSlow(size);
       this.#chunkUsed = 0;
       this.#chunks ??= new Set();

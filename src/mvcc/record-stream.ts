@@ -1,5 +1,6 @@
 import { freeBuffer } from '../base/free-buffer.js';
 import { invariant } from '../base/invariant.js';
+import { knob } from '../base/knob.js';
 import { StoreClosedError } from './errors.js';
 import { KeyEntry } from './key-index/key-entry.js';
 import type { KeySpace } from './key-space.js';
@@ -9,13 +10,13 @@ import type { RevisionPins } from './revision-pins.js';
 import type { Slice, Steps } from './slice.js';
 
 /** One thread reads a batch, and the store's next write waits for it. */
-const BATCH_BYTES = 128 << 10;
-const BATCH_RECORDS = 64;
+const BATCH_BYTES = knob('record-stream.BATCH_BYTES', 128 << 10, [1, 100]);
+const BATCH_RECORDS = knob('record-stream.BATCH_RECORDS', 64, [1, 2]);
 /** Limit of the batches that one read has under way, and of those that all streams fetch ahead together. */
-const MAX_BATCHES = 8;
-const MAX_BATCHES_AHEAD = 64;
+const MAX_BATCHES = knob('record-stream.MAX_BATCHES', 8, [1, 2]);
+const MAX_BATCHES_AHEAD = knob('record-stream.MAX_BATCHES_AHEAD', 64, [1, 2]);
 /** Limit of the records that a stream looks at to fill a batch. */
-const MAX_BATCH_SPAN = 4096;
+const MAX_BATCH_SPAN = knob('record-stream.MAX_BATCH_SPAN', 4096, [1, 3]);
 
 /** The records of a list before `end` that one thread fetches. */
 interface Batch {
@@ -27,15 +28,15 @@ interface Batch {
 
 function batchFrom(list: RecordList, first: number): Batch {
   const positions: number[] = [];
-  const last = Math.min(list.length, first + MAX_BATCH_SPAN);
+  const last = Math.min(list.length, first + MAX_BATCH_SPAN.value);
   let end = first;
   let bytes = 0;
-  for (; end < last && bytes < BATCH_BYTES && positions.length < BATCH_RECORDS; end++) {
+  for (; end < last && bytes < BATCH_BYTES.value && positions.length < BATCH_RECORDS.value; end++) {
     if (!list.isStored(end)) continue;
     positions.push(end);
     bytes += list.lengthOf(end);
   }
-  return { positions, end, weight: Math.max(1, Math.floor(bytes / BATCH_BYTES)) };
+  return { positions, end, weight: Math.max(1, Math.floor(bytes / BATCH_BYTES.value)) };
 }
 
 function fetchMany(
@@ -71,7 +72,7 @@ export function* loadRecords(space: KeySpace, list: RecordList, slice: Slice): S
       if (batch.positions.length > 0) loads.push(load(batch));
       slice.read(batch.end - next);
       next = batch.end;
-    } while (next < list.length && loads.length < MAX_BATCHES && !slice.isUsedUp);
+    } while (next < list.length && loads.length < MAX_BATCHES.value && !slice.isUsedUp);
     // Also after a failure, the revision must stay pinned until no batch is under way.
     yield Promise.allSettled(loads).then(() => Promise.all(loads));
   }
@@ -153,7 +154,7 @@ export class RecordStream {
     const { space, streams } = this.#dependencies;
     if (space.epoch !== this.#epoch) this.#failure ??= new StoreClosedError();
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const ahead = Math.min(MAX_BATCHES, MAX_BATCHES_AHEAD / streams.open);
+    const ahead = Math.min(MAX_BATCHES.value, MAX_BATCHES_AHEAD.value / streams.open);
     while (this.#leftBytes < sizeBytes || this.#weight < ahead) {
       const list = this.#lists[this.#fetchedLists];
       if (list === undefined) break;
@@ -264,7 +265,7 @@ export class RecordStream {
 }
 
 function diskBytesOf(lists: readonly RecordList[]): number {
-  let bytes = -MAX_BATCHES * BATCH_BYTES;
+  let bytes = -MAX_BATCHES.value * BATCH_BYTES.value;
   let largestBytes = 0;
   for (const list of lists) bytes += list.storedBytes;
   for (const list of new Set(lists)) {

@@ -4,6 +4,7 @@
  * directly into the value log; tests compare it with the generated codec.
  */
 
+import { knob, relate } from '../base/knob.js';
 import { varint64Size, varintSize, writeVarint, writeVarint64 } from '../base/varint.js';
 import { KeyValue } from '../proto/generated/mvccpb.js';
 import { WireError } from '../proto/wire.js';
@@ -23,12 +24,13 @@ const TAG_VALUE = 0x2a;
 const TAG_LEASE = 0x30;
 
 /** For shorter texts, a loop over the bytes is faster than a native call (40 ns instead of 90 ns). */
-const SHORT = 48;
+const SHORT = knob('record.SHORT', 48, [1, 8]);
 
 /** For long values, this many bytes are compared before the native call. */
-const FIRST_BYTES = 8;
+const FIRST_BYTES = knob('record.FIRST_BYTES', 8, [0, 1]);
+relate('a long value has its first bytes', () => FIRST_BYTES.value <= SHORT.value);
 /** The number of bytes at each end of a value that are hashed, and the multiplier of FNV. */
-const HASHED_BYTES = 16;
+const HASHED_BYTES = knob('record.HASHED_BYTES', 16, [0, 1]);
 const PRIME = 0x01000193;
 
 /** The fields of a record to be written. */
@@ -146,7 +148,7 @@ function writeKey(target: Buffer, offset: number, key: string): number {
   if (length === 0) return offset;
   target[offset] = TAG_KEY;
   const position = writeVarint(target, offset + 1, length);
-  if (length > SHORT) target.write(key, position, length, 'latin1');
+  if (length > SHORT.value) target.write(key, position, length, 'latin1');
   else
     for (let index = 0; index < length; index++) target[position + index] = key.charCodeAt(index);
   return position + length;
@@ -160,7 +162,7 @@ function writeNumber(target: Buffer, offset: number, tag: number, value: number)
 
 function copyBytes(target: Buffer, offset: number, source: Uint8Array): number {
   const length = source.length;
-  if (length > SHORT) target.set(source, offset);
+  if (length > SHORT.value) target.set(source, offset);
   else
     for (let index = 0; index < length; index++) target[offset + index] = source[index] as number;
   return offset + length;
@@ -270,7 +272,7 @@ export function compareRecordValue(
   const from = readPosition;
   const common = Math.min(length, value.length);
   // Most values differ in their first bytes, and comparing these is faster than a native call.
-  const early = common > SHORT ? FIRST_BYTES : common;
+  const early = common > SHORT.value ? FIRST_BYTES.value : common;
   for (let at = 0; at < early; at++) {
     const difference = (source[from + at] as number) - (value[at] as number);
     if (difference !== 0) return difference;
@@ -288,9 +290,9 @@ export function hashRecordValue(source: Buffer, start = 0, end = source.length):
 /** A 32-bit hash of a value's length and its first and last bytes, which differs for most values. */
 export function hashValue(source: Buffer, start = 0, end = source.length): number {
   let hash = end - start;
-  const firstEnd = Math.min(start + HASHED_BYTES, end);
+  const firstEnd = Math.min(start + HASHED_BYTES.value, end);
   for (let at = start; at < firstEnd; at++) hash = Math.imul(hash ^ (source[at] as number), PRIME);
-  for (let at = Math.max(firstEnd, end - HASHED_BYTES); at < end; at++) {
+  for (let at = Math.max(firstEnd, end - HASHED_BYTES.value); at < end; at++) {
     hash = Math.imul(hash ^ (source[at] as number), PRIME);
   }
   return (hash ^ (hash >>> 15)) >>> 0;

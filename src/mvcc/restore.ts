@@ -1,5 +1,6 @@
 import { type Clock, nextTurn } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import { Bucket } from '../storage/backend/index.js';
 import { RECORD_COST_BYTES } from './checkpoint/checkpointer.js';
 import { CheckpointLoader } from './checkpoint/load.js';
@@ -18,7 +19,7 @@ import {
 import type { LeaseAttachments, MvccDependencies, RecordStore } from './types.js';
 
 /** Keys attached to their leases per turn of the event loop. */
-const LEASES_PER_TURN = 8192;
+const LEASES_PER_TURN = knob('restore.LEASES_PER_TURN', 8192, [1, 2]);
 
 const FINISHED_COMPACTION = Buffer.from('finishedCompactRev');
 const SCHEDULED_COMPACTION = Buffer.from('scheduledCompactRev');
@@ -177,7 +178,7 @@ async function attachLeases(
     for (const [index, lease] of rows.chunkOf(first).leases?.entries() ?? []) {
       if (lease === 0n) continue;
       leases.attach(lease, rows.keyOf(first + index));
-      if (++attached % LEASES_PER_TURN === 0) await nextTurn(clock);
+      if (++attached % LEASES_PER_TURN.value === 0) await nextTurn(clock);
     }
   }
 }

@@ -1,6 +1,12 @@
-/** Initial and maximum number of changes in the ring. */
-const INITIAL_CAPACITY = 1024;
-const MAX_CAPACITY = 1 << 20;
+import { knob, relate } from '../base/knob.js';
+
+/** Initial and maximum number of changes in the ring; powers of two. */
+const INITIAL_CAPACITY = knob('revision-ring.INITIAL_CAPACITY', 1024, [1, 2, 4]);
+const MAX_CAPACITY = knob('revision-ring.MAX_CAPACITY', 1 << 20, [1, 4, 16]);
+relate('the ring reaches its maximum by doubling', () => {
+  const doublings = Math.log2(MAX_CAPACITY.value / INITIAL_CAPACITY.value);
+  return doublings >= 0 && [doublings, Math.log2(INITIAL_CAPACITY.value)].every(Number.isInteger);
+});
 
 /**
  * The newest changes in order of revision, with the addresses of their records. Used for watchers that resume
@@ -10,10 +16,10 @@ const MAX_CAPACITY = 1 << 20;
  * Changes have consecutive numbers; those in [{@link first}, {@link end}) are available.
  */
 export class RevisionRing {
-  private capacity = INITIAL_CAPACITY;
-  private mains = new Float64Array(INITIAL_CAPACITY);
-  private codes = new Float64Array(INITIAL_CAPACITY);
-  private addresses = new Float64Array(INITIAL_CAPACITY);
+  private capacity = INITIAL_CAPACITY.value;
+  private mains = new Float64Array(INITIAL_CAPACITY.value);
+  private codes = new Float64Array(INITIAL_CAPACITY.value);
+  private addresses = new Float64Array(INITIAL_CAPACITY.value);
   private firstNumber = 0;
   private endNumber = 0;
   /** The revision of the last removed change. Later changes of the same revision may still be available. */
@@ -104,7 +110,7 @@ export class RevisionRing {
   }
 
   private makeRoom(): void {
-    if (this.capacity === MAX_CAPACITY) {
+    if (this.capacity === MAX_CAPACITY.value) {
       this.dropFirst();
       return;
     }

@@ -1,9 +1,10 @@
+import { knob } from '../base/knob.js';
 import type { Slice, Steps } from './slice.js';
 
 /** Items that are sorted at once: some milliseconds. */
-const RUN_ITEMS = 8192;
+const RUN_ITEMS = knob('sorter.RUN_ITEMS', 8192, [1, 3]);
 /** The same for {@link sortInSteps}, where a comparison may read two values: about 4,000 comparisons. */
-const STEP_RUN_ITEMS = 512;
+const STEP_RUN_ITEMS = knob('sorter.STEP_RUN_ITEMS', 512, [1, 3]);
 /** Stands for the end of a run; after every item. */
 const ENDED = -1;
 
@@ -27,7 +28,7 @@ export class Sorter {
   /** The run that lost at each inner node; at 0, the winner. */
   #losers: Int32Array | undefined;
 
-  constructor(order: Order, runItems = RUN_ITEMS) {
+  constructor(order: Order, runItems = RUN_ITEMS.value) {
     this.#order = order;
     this.#runItems = runItems;
   }
@@ -112,7 +113,7 @@ export function* sortInSteps(
     slice.countLookups(lookups);
     return (compare(a, b) || a - b) < 0;
   };
-  const sorter = new Sorter({ isBefore }, STEP_RUN_ITEMS);
+  const sorter = new Sorter({ isBefore }, STEP_RUN_ITEMS.value);
   for (let item = 0; item < length; item++) {
     sorter.add(item);
     if (slice.isUsedUp) yield;

@@ -1,4 +1,5 @@
 import { invariant } from '../base/invariant.js';
+import { knob } from '../base/knob.js';
 import { DeletionRun } from './deletion-run.js';
 import type { ChangeList, KeyChange } from './key-change.js';
 import type { KeyEntry } from './key-index/key-entry.js';
@@ -14,15 +15,15 @@ import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
  * Limit of changes that are listed for the watchers. A list of some millions would not fit into V8's heap. With
  * more changes, watchers read them from the store.
  */
-const MAX_LISTED_CHANGES = 100_000;
+const MAX_LISTED_CHANGES = knob('transaction.MAX_LISTED_CHANGES', 100_000, [1, 3, 8]);
 
 /** The check runs in one turn, which 100,000 changes would stretch to 300 ms. */
 const MAX_CHECKED_CHANGES = 1000;
 
 /** A range with so many keys is deleted in runs. For fewer, a run costs more than it saves. */
-const MIN_RUN_KEYS = 256;
+const MIN_RUN_KEYS = knob('transaction.MIN_RUN_KEYS', 256, [1, 1, 3]);
 /** A run of single keys gets its room in advance, without knowing how many will follow. */
-const MAX_OPEN_RUN_KEYS = 4096;
+const MAX_OPEN_RUN_KEYS = knob('transaction.MAX_OPEN_RUN_KEYS', 4096, [1, 2]);
 
 const extended = (span: KeySpan, { key }: Pick<KeyChange, 'key'>): KeySpan =>
   key >= span.first && key <= span.last
@@ -81,7 +82,7 @@ export class Transaction implements WriteTransaction {
   /** All changes; undefined if there are too many. */
   get listedChanges(): ChangeList | undefined {
     const { changes, log, runs } = this;
-    if (changes > MAX_LISTED_CHANGES) return undefined;
+    if (changes > MAX_LISTED_CHANGES.value) return undefined;
     return runs === undefined
       ? log
       : { length: changes, [Symbol.iterator]: () => merged(log, runs) };
@@ -91,14 +92,14 @@ export class Transaction implements WriteTransaction {
   changedSpan: KeySpan | undefined = undefined;
 
   private note(change: KeyChange): void {
-    if (++this.changes <= MAX_LISTED_CHANGES) this.log.push(change);
+    if (++this.changes <= MAX_LISTED_CHANGES.value) this.log.push(change);
     else this.noteUnlisted([change]);
   }
 
   /** Its changes are already counted. */
   private keepRun(run: DeletionRun): void {
     this.space.records.keepRun(run);
-    if (this.changes <= MAX_LISTED_CHANGES) {
+    if (this.changes <= MAX_LISTED_CHANGES.value) {
       this.runs ??= [];
       this.runs.push(run);
     } else this.noteUnlisted(endsOf(run));
@@ -132,7 +133,7 @@ export class Transaction implements WriteTransaction {
     if (entry?.isLive !== true) return;
     if (key < this.lastDeletedKey) this.endSingleDeletions();
     this.lastDeletedKey = key;
-    if (++this.ascendingKeys > MIN_RUN_KEYS) this.deleteInOpenRun(entry);
+    if (++this.ascendingKeys > MIN_RUN_KEYS.value) this.deleteInOpenRun(entry);
     else this.note(this.space.delete(this.base + 1, this.changes, entry));
     this.space.tree.adjustLive(key, -1, this.base + 1);
   }
@@ -140,7 +141,7 @@ export class Transaction implements WriteTransaction {
   /** The revocation of a lease deletes its keys one by one, and they may be all that fit into the memory. */
   private deleteInOpenRun(entry: KeyEntry): void {
     if (this.openRun === undefined) {
-      const maxLength = Math.min(this.ascendingKeys, MAX_OPEN_RUN_KEYS);
+      const maxLength = Math.min(this.ascendingKeys, MAX_OPEN_RUN_KEYS.value);
       this.openRun = { run: new DeletionRun(this.base + 1, this.changes, maxLength), maxLength };
     }
     const { run, maxLength } = this.openRun;
@@ -165,7 +166,7 @@ export class Transaction implements WriteTransaction {
     // The walk ends after the leaf in which it reaches the limit.
     const most = Math.min(countLive(this.space, range), limit + NODE_CAPACITY);
     const run =
-      most >= MIN_RUN_KEYS ? new DeletionRun(this.base + 1, this.changes, most) : undefined;
+      most >= MIN_RUN_KEYS.value ? new DeletionRun(this.base + 1, this.changes, most) : undefined;
     const next = this.deleteFromLeaves(range, limit, run);
     if (run !== undefined && run.length > 0) {
       this.changes += run.length;

@@ -158,7 +158,7 @@ test('a view ends after some minutes, and with it only the lists that need a rem
 test('a compaction waits if its lists would need one view too many', async (t) => {
   const { disk, store, open } = await setUp(t);
   const streams: RecordStream[] = [];
-  for (let count = 0; count < MAX_LIST_VIEWS; count++) {
+  for (let count = 0; count < MAX_LIST_VIEWS.value; count++) {
     streams.push(await open());
     await store.compact(put(store, 'later', 'v'));
     put(store, 'later', 'v');
@@ -167,7 +167,7 @@ test('a compaction waits if its lists would need one view too many', async (t) =
   remove(store, 'k', 'l');
   const compaction = store.compact(put(store, 'later', 'v'));
   await expectRecords(last, 0, 1000);
-  assert.equal(disk.openViewCount, MAX_LIST_VIEWS);
+  assert.equal(disk.openViewCount, MAX_LIST_VIEWS.value);
   streams[0]?.release();
   assert.equal(await compaction, 'finished');
   await expectRecords(last, 1000, KEYS);
@@ -236,7 +236,7 @@ test('a list fails if a record is missing, or the store is replaced', async (t) 
 
 test('writes and lists that do not fit earn no cache, and push no hot record out', async (t) => {
   const { disk, store } = await setUp(t);
-  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES);
+  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES.value);
   const readHot = () => {
     for (let number = 0; number < 200; number++) store.range({ start: keyOf(number), end: '' });
   };
@@ -257,7 +257,7 @@ test('a repeated list earns its room, and loses it when nobody reads', async (t)
   }
   assert.equal(disk.fetched, 0);
   clock.advance(80_000);
-  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES);
+  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES.value);
   const { records } = await readRange(store, firstKeys(KEYS));
   assert.deepEqual(
     [...records].map(describeRecord),

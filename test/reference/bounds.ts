@@ -296,7 +296,7 @@ const indexBounds = (small: Small): Bound[] => [
 const readerBounds = (small: Small): Bound[] => [
   [
     'a list that is being sent',
-    `gives way to a compaction; its view lasts ${minutes(listViews.VIEW_LIFETIME_MS)} minutes. At most ${listViews.MAX_LIST_VIEWS} views, one for each ${size(SMALL_MEMORY_BYTES / small.listViews.MAX_LIST_VIEWS)} of memory`,
+    `gives way to a compaction; its view lasts ${minutes(listViews.VIEW_LIFETIME_MS)} minutes. At most ${listViews.MAX_LIST_VIEWS.value} views, one for each ${size(SMALL_MEMORY_BYTES / small.listViews.MAX_LIST_VIEWS.value)} of memory`,
     '`ListViews`',
     'reserve',
   ],

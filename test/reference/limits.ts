@@ -102,7 +102,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'refused',
     ],
     ['their size', share(heldRecords.MAX_HELD_BYTES), 'refused'],
-    ['long reads at a time', count(longReads.MAX_UNDER_WAY), 'others wait'],
+    ['long reads at a time', count(longReads.MAX_UNDER_WAY.value), 'others wait'],
     ['writes that wait', count(replica.MAX_WAITING_REQUESTS), 'refused'],
     ['their size, less with little memory', size(replica.MAX_WAITING_BYTES), 'refused'],
     [

@@ -1,11 +1,12 @@
+import { knob } from '../../base/knob.js';
 import type { MvccStore, Steps } from '../../mvcc/index.js';
 import type { RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.js';
 
 /**
  * A transaction with fewer puts that keep their key's value (`ignore_value`) needs no check: without nesting,
- * they write at most 200 MB together.
+ * they write at most 200 MB together. A lower value changes only the answers to those that exceed the next limit.
  */
-const UNCHECKED_KEPT_VALUES = 128;
+const UNCHECKED_KEPT_VALUES = knob('kept-values.UNCHECKED_KEPT_VALUES', 128, [0, 0, 1]);
 /**
  * Limit of bytes written by a transaction with more such puts. Its records are written as one group, which
  * takes three times its size in memory, and again when a restart replays it.
@@ -24,7 +25,7 @@ export function keepsTooMuch(store: MvccStore, request: TxnRequest): boolean | P
   if (!mayKeepMany(request)) return false;
   const keys: string[] = [];
   collectKept(request, keys);
-  if (keys.length <= UNCHECKED_KEPT_VALUES) return false;
+  if (keys.length <= UNCHECKED_KEPT_VALUES.value) return false;
   const { revision } = store;
   return store.inTurns(function* (slice): Steps<boolean> {
     let sizeBytes = 0;
@@ -41,7 +42,7 @@ export function keepsTooMuch(store: MvccStore, request: TxnRequest): boolean | P
 
 /** Quick check: nearly all transactions are small. */
 function mayKeepMany({ success, failure }: TxnRequest): boolean {
-  if (success.length + failure.length > UNCHECKED_KEPT_VALUES) return true;
+  if (success.length + failure.length > UNCHECKED_KEPT_VALUES.value) return true;
   for (const op of success) if (op.requestTxn !== undefined) return true;
   for (const op of failure) if (op.requestTxn !== undefined) return true;
   return false;

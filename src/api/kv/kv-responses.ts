@@ -2,7 +2,9 @@
  * Hand-written encoders for the responses of the KV service. They copy stored records without decoding them.
  * Tests compare the result with the generated codecs.
  */
+
 import { GrpcCode, RpcError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import { RecordList, RecordStream } from '../../mvcc/index.js';
 import { ProtoWriter } from '../../proto/wire.js';
 import type {
@@ -29,7 +31,7 @@ function encode(write: (writer: ProtoWriter) => void): Buffer {
 }
 
 /** Responses with more bytes of records than this are assembled while they are sent. */
-const MAX_WHOLE_BYTES = 4096;
+const MAX_WHOLE_BYTES = knob('kv-responses.MAX_WHOLE_BYTES', 4096, [0, 40]);
 /** Go's math.MaxInt32, the largest message that etcd sends. */
 const MAX_MESSAGE_BYTES = 2_147_483_647;
 
@@ -59,12 +61,12 @@ export function rangeResponse(headers: ResponseHeaders, result: StreamedRange): 
 function isShort(result: StreamedRange): result is RangeResult {
   const { records } = result;
   if (records instanceof RecordStream) return false;
-  if (records instanceof RecordList) return records.fieldBytes <= MAX_WHOLE_BYTES;
+  if (records instanceof RecordList) return records.fieldBytes <= MAX_WHOLE_BYTES.value;
   let sizeBytes = 0;
-  for (let index = 0; index < records.length && sizeBytes <= MAX_WHOLE_BYTES; index++) {
+  for (let index = 0; index < records.length && sizeBytes <= MAX_WHOLE_BYTES.value; index++) {
     sizeBytes += records[index]?.length ?? 0;
   }
-  return sizeBytes <= MAX_WHOLE_BYTES;
+  return sizeBytes <= MAX_WHOLE_BYTES.value;
 }
 
 /** The response to a Put. */
@@ -77,7 +79,7 @@ export function putResponse(headers: ResponseHeaders, result: PutResult): Buffer
 /** The response to a DeleteRange. Throws RpcError if it is too large. */
 export function deleteRangeResponse(headers: ResponseHeaders, result: DeleteRangeResult): Message {
   const writeHeader: WriteHeader = (inner) => headers.write(inner, result.revision);
-  if (recordBytesOf(result) <= MAX_WHOLE_BYTES) {
+  if (isWhole(result)) {
     return encode((target) => writeDeleteRange(target, result, writeHeader));
   }
   const parts: MessagePart[] = [];
@@ -88,12 +90,17 @@ export function deleteRangeResponse(headers: ResponseHeaders, result: DeleteRang
 /** The response to a Txn. Throws RpcError if it is too large. */
 export function txnResponse(headers: ResponseHeaders, result: TxnResult): Message {
   const writeHeader: WriteHeader = (inner) => headers.write(inner, result.revision);
-  if (recordBytesOf(result) <= MAX_WHOLE_BYTES) {
+  if (isWhole(result)) {
     return encode((target) => writeTxn(target, result, writeHeader));
   }
   const parts: MessagePart[] = [];
   const sizeBytes = addTxn(parts, result, writeHeader);
   return sendable(new JoinedMessage(parts, sizeBytes, result.stream));
+}
+
+/** Whether all records are in memory, and few enough to be copied into the response at once. */
+function isWhole(result: DeleteRangeResult | TxnResult): boolean {
+  return result.stream === undefined && recordBytesOf(result) <= MAX_WHOLE_BYTES.value;
 }
 
 /** Total size of the records in a response. */

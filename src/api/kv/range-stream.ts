@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
 import { ownCopy } from '../../base/free-buffer.js';
+import { knob } from '../../base/knob.js';
 import { type RangeChunk, type RangeReader, RecordList, RecordStream } from '../../mvcc/index.js';
 import {
   KV,
@@ -30,9 +31,9 @@ import { recordFieldsSize } from './records-message.js';
  * Bytes of records in one chunk; etcd uses the maximum request size, 1.5 MB. A stream holds one or two chunks
  * in memory. Small ones are released before V8 moves them to the old generation.
  */
-const CHUNK_BYTES = 128 * 1024;
+const CHUNK_BYTES = knob('range-stream.CHUNK_BYTES', 128 * 1024, [1, 100]);
 /** Chunks from disk grow up to this size while the client reads, so that several threads fetch each. */
-const MAX_STORED_CHUNK_BYTES = 1024 * 1024;
+const MAX_STORED_CHUNK_BYTES = knob('range-stream.MAX_STORED_CHUNK_BYTES', 1024 * 1024, [1, 200]);
 
 /** KV.RangeStream: sends a range in chunks, as fast as the client reads them. */
 export function rangeStreamMethod(
@@ -153,8 +154,11 @@ class RangeStreamCall implements StreamReceiver {
   }
 
   #read(): RangeChunk | Promise<RangeChunk> | undefined {
-    const storedBytes = Math.min(CHUNK_BYTES + this.#sentBytes / 8, MAX_STORED_CHUNK_BYTES);
-    return this.#reader?.next(CHUNK_BYTES, storedBytes);
+    const storedBytes = Math.min(
+      CHUNK_BYTES.value + this.#sentBytes / 8,
+      MAX_STORED_CHUNK_BYTES.value,
+    );
+    return this.#reader?.next(CHUNK_BYTES.value, storedBytes);
   }
 
   #send({ records, end }: RangeChunk, readsAhead = false): void {

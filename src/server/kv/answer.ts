@@ -5,6 +5,7 @@
  *
  * Call these functions in the step of the commit: later, the state may be compacted.
  */
+import { knob, relate } from '../../base/knob.js';
 import type {
   MvccStore,
   RecordList,
@@ -26,10 +27,13 @@ import type { DeleteRangeResult, OpResult, PutResult, RangeResult, TxnResult } f
 import type { OpTrace, TxnTrace } from './trace.js';
 
 /** Up to this many small reads are done at once; nearly all transactions have fewer. */
-const MAX_READS_AT_ONCE = 4;
+const MAX_READS_AT_ONCE = knob('answer.MAX_READS_AT_ONCE', 4, [0, 1]);
 
 /** A stream would fetch this much ahead anyway. */
-const MAX_LOADED_BYTES = 1 << 20;
+const MAX_LOADED_BYTES = knob('answer.MAX_LOADED_BYTES', 1 << 20, [0, 0, 100]);
+/** So many records are loaded whatever their size. */
+const MAX_LOADED_RECORDS = knob('answer.MAX_LOADED_RECORDS', 4, [2]);
+relate('the records of a lock or an election are loaded', () => MAX_LOADED_RECORDS.value >= 2);
 
 /** A range request without options. */
 const PLAIN_RANGE = RangeRequest.decode(Buffer.alloc(0));
@@ -73,7 +77,7 @@ function* loadOrStream(
   const stored = lists.filter((list) => list.storedCount > 0);
   const count = stored.reduce((sum, list) => sum + list.storedCount, 0);
   const sizeBytes = stored.reduce((sum, list) => sum + list.storedBytes, 0);
-  if (count > MAX_READS_AT_ONCE && sizeBytes > MAX_LOADED_BYTES) {
+  if (count > MAX_LOADED_RECORDS.value && sizeBytes > MAX_LOADED_BYTES.value) {
     return { stream: store.streamRecords(stored, oldest) };
   }
   for (const list of stored) yield* store.loadRecords(list, slice);
@@ -131,7 +135,7 @@ export class TxnAnswer {
 
   /** Reads all records, or returns undefined if that takes longer than a moment. */
   readAtOnce(): TxnResult | undefined {
-    if (this.#reads.length > MAX_READS_AT_ONCE) return undefined;
+    if (this.#reads.length > MAX_READS_AT_ONCE.value) return undefined;
     for (const { request, state, result } of this.#reads) {
       const read = rangeAtOnce(this.#store, request, state);
       if (read === undefined) return undefined;

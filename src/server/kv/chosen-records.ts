@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import {
   type KeyCursor,
   type MvccStore,
@@ -15,7 +16,7 @@ import {
 import { pickRecords, ValueSort } from './value-sort.js';
 
 /** With a limit, at least this many records are collected before excess ones are dropped. */
-const MIN_GATHERED = 1024;
+const MIN_GATHERED = knob('chosen-records.MIN_GATHERED', 1024, [1, 1, 5]);
 
 /**
  * The first records of a range in the requested sort order; equal ones remain in key order. With a limit, at
@@ -47,7 +48,7 @@ export class ChosenRecords {
     this.#keysOnly = request.keysOnly;
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
     this.#capacity = this.#isSorted
-      ? Math.max(this.#limit * 2, MIN_GATHERED)
+      ? Math.max(this.#limit * 2, MIN_GATHERED.value)
       : Number.POSITIVE_INFINITY;
     this.#slice = slice;
   }

@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import { latin1Of } from '../../base/latin1.js';
 import {
   compareRecordValue,
@@ -60,10 +61,10 @@ export function choosePathAtOnce(store: MvccStore, request: TxnRequest): TxnPath
 }
 
 /** More comparisons of single keys than this are evaluated in several steps. */
-const MAX_AT_ONCE = 1000;
+const MAX_AT_ONCE = knob('compare.MAX_AT_ONCE', 1000, [0, 1]);
 
 function comparesFewKeys({ compare, success, failure }: TxnRequest): boolean {
-  if (compare.length > MAX_AT_ONCE) return false;
+  if (compare.length > MAX_AT_ONCE.value) return false;
   for (const comparison of compare) if (comparison.rangeEnd.length > 0) return false;
   for (const op of success) if (op.requestTxn !== undefined) return false;
   for (const op of failure) if (op.requestTxn !== undefined) return false;
@@ -232,7 +233,7 @@ interface Segment {
  * The bounds of 128 comparisons, the limit of a transaction without nesting. With more, the ranges are not
  * split, because each could consist of very many pieces.
  */
-const MAX_BOUNDS = 256;
+const MAX_BOUNDS = knob('compare.MAX_BOUNDS', 256, [0, 1, 3]);
 
 /** As the end of a range: no upper bound. */
 const NO_END = '\0';
@@ -251,7 +252,7 @@ class KeySegments {
   constructor(request: TxnRequest) {
     const bounds = new Set<string>();
     collectBounds(request, bounds);
-    this.#areShared = bounds.size <= MAX_BOUNDS;
+    this.#areShared = bounds.size <= MAX_BOUNDS.value;
     this.#bounds = this.#areShared ? [...bounds].sort() : [];
     this.#places = new Map(this.#bounds.map((bound, place) => [bound, place]));
   }
@@ -278,7 +279,7 @@ class KeySegments {
 
 function collectBounds({ compare, success, failure }: TxnRequest, bounds: Set<string>): void {
   for (const { key, rangeEnd } of compare) {
-    if (rangeEnd.length === 0 || bounds.size > MAX_BOUNDS) continue;
+    if (rangeEnd.length === 0 || bounds.size > MAX_BOUNDS.value) continue;
     const end = rangeEnd.toString('latin1');
     bounds.add(key.toString('latin1'));
     if (end !== NO_END) bounds.add(end);

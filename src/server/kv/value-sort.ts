@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
   emptyMeta,
@@ -10,9 +11,9 @@ import {
 } from '../../mvcc/index.js';
 
 /** One sort loads this much at a time. All long reads together then take at most a quarter of the memory. */
-const RUN_BYTES = memoryLimitBytes(256 << 20, 1 / 64);
+const RUN_BYTES = knob('value-sort.RUN_BYTES', memoryLimitBytes(256 << 20, 1 / 64), [1, 60, 300]);
 /** A merge loads at least this much of each part at a time. */
-const MIN_PIECE_BYTES = 128 << 10;
+const MIN_PIECE_BYTES = knob('value-sort.MIN_PIECE_BYTES', 128 << 10, [1, 30]);
 /** The cost of comparing two values, in key look-ups. */
 const COMPARISON_COST = 6;
 /** The cost of moving a record from one list to another, in key look-ups. */
@@ -116,7 +117,7 @@ export class ValueSort {
     this.#list = list;
     this.#limit = options.limit;
     this.#sign = options.isDescending ? -1 : 1;
-    this.#runBytes = options.runBytes ?? RUN_BYTES;
+    this.#runBytes = options.runBytes ?? RUN_BYTES.value;
     this.#slice = slice;
   }
 
@@ -134,7 +135,7 @@ export class ValueSort {
       first += length;
     }
     // A piece of each part must fit, and may be a single record.
-    const pieceBytes = Math.max(MIN_PIECE_BYTES, this.#list.largestStoredBytes);
+    const pieceBytes = Math.max(MIN_PIECE_BYTES.value, this.#list.largestStoredBytes);
     const width = Math.max(2, Math.floor(this.#runBytes / pieceBytes));
     while (runs.length > 1) {
       const merged: Uint32Array[] = [];

@@ -1,5 +1,7 @@
 /** Writes all keys of one entry in one transaction, at once or over several turns. */
+
 import { invariant } from '../../../base/invariant.js';
+import { knob } from '../../../base/knob.js';
 import type { MvccStore, WriteTransaction } from '../../../mvcc/index.js';
 import { valueIn } from '../../kv/operands.js';
 import type { OpTrace, TxnTrace } from '../../kv/trace.js';
@@ -32,7 +34,7 @@ const BYTES_PER_KEY = 1024;
  * If a transaction keeps more existing values than this, it takes several turns, because their sizes are
  * unknown.
  */
-const MAX_KEPT_AT_ONCE = 8;
+const MAX_KEPT_AT_ONCE = knob('writes.MAX_KEPT_AT_ONCE', 8, [0, 1]);
 
 export function newTrace(): TraceDraft {
   return { changesBefore: 0, deleted: 0, nested: undefined };
@@ -78,7 +80,7 @@ function touchedKeys({ store }: ApplyContext, writes: readonly TxnWrite[]): numb
 function keepsMany(writes: readonly TxnWrite[]): boolean {
   let kept = 0;
   for (const { value } of writes) if (value === undefined) kept++;
-  return kept > MAX_KEPT_AT_ONCE;
+  return kept > MAX_KEPT_AT_ONCE.value;
 }
 
 /** Returns the number of written bytes. */
