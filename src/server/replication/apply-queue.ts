@@ -13,7 +13,18 @@ export const MAX_COMMITTED_BYTES = knob(
   [200, 1000, 4000],
 );
 /** Time for applying entries per turn, so that other work, above all heartbeats, can run. */
-const APPLY_SLICE_MS = 5;
+const APPLY_SLICE_MS = knob('apply-queue.APPLY_SLICE_MS', 5, [0]);
+/** Reading the clock costs more than applying a small entry. */
+const ENTRIES_PER_CLOCK_READ = knob('apply-queue.ENTRIES_PER_CLOCK_READ', 32, [1, 2]);
+
+/**
+ * - `idle`: nothing is to be applied. Only in this state does a new message start the loop.
+ * - `between entries`: the loop runs. Whatever it calls may make Raft hand over more entries.
+ * - `in entry`: an entry is open, for one call or for several turns.
+ * - `paused`: the loop goes on in a later turn, or when the backend has room.
+ * - `awaits WAL`: the next entry must be durable here first.
+ */
+type State = 'idle' | 'between entries' | 'in entry' | 'paused' | 'awaits WAL';
 
 /** Applies committed entries, one after the other. */
 export interface EntryApplier {
@@ -73,10 +84,8 @@ export class ApplyQueue {
    * and is never beyond what is committed.
    */
   #index: number;
-  #isDeferred = false;
-  /** The next entry waits for the WAL. */
-  #awaitsLog = false;
-  /** Set while an entry is being applied over several turns. */
+  #state: State = 'idle';
+  /** Resolves when the last entry that took several turns has ended. */
   #applying: Promise<void> | undefined;
   #whenEmpty: (() => void) | undefined;
 
@@ -94,20 +103,22 @@ export class ApplyQueue {
     return this.#index;
   }
 
+  get state(): State {
+    return this.#state;
+  }
+
   add(message: Message): void {
     const { committedIndex } = this.#node;
     const last = message.entries.at(-1)?.index ?? 0;
     invariant(last <= committedIndex, 'applied entries are committed', last, committedIndex);
     this.#messages.push(message);
-    if (!this.#isDeferred) this.#applySlice();
+    if (this.state === 'idle') this.#applySlice();
   }
 
   /** Call it when writes to the WAL have ended. */
   written(): void {
     if (this.#report()) this.#driver.outlets.owner.reported();
-    if (!this.#awaitsLog) return;
-    this.#awaitsLog = false;
-    this.#defer(undefined);
+    if (this.#state === 'awaits WAL') this.#pause();
   }
 
   /** Returns whether there was anything to report. */
@@ -125,7 +136,8 @@ export class ApplyQueue {
    * Members and timeline have effects that no restart takes back: in Raft, in the witness and in files. And the rest of
    * the member reads applied entries from the storage, which gets them together with the WAL.
    */
-  #mustBeDurable(entry: Entry): boolean {
+  #awaitsWal(entry: Entry): boolean {
+    if (entry.index <= this.#durable.index) return false;
     const isOfCluster = entry.type !== EntryType.normal || timelineOfEntry(entry) !== undefined;
     return isOfCluster || !this.#driver.isLogHandedOver;
   }
@@ -140,6 +152,7 @@ export class ApplyQueue {
 
   /** A snapshot has replaced the state: the next entry is the one after `index`. */
   skipTo(index: number): void {
+    invariant(this.#messages.length === 0, 'a snapshot follows all entries that were handed over');
     invariant(index >= this.#index, 'a snapshot is not behind the state', index, this.#index);
     this.#index = index;
   }
@@ -150,79 +163,80 @@ export class ApplyQueue {
     this.#whenEmpty?.();
   }
 
-  /** Continues in a later turn, or when `until` resolves. */
-  #defer(until: Promise<void> | undefined): void {
-    this.#isDeferred = true;
-    const resume = (): void => {
-      this.#guarded(() => this.#applySlice());
-      this.#driver.process();
-    };
-    if (until === undefined) this.#clock.setImmediate(resume);
-    else until.then(resume, (error: unknown) => this.#driver.fail(error));
+  #pause(): void {
+    this.#state = 'paused';
+    if (!this.#backend.isFull) this.#clock.setImmediate(this.#resume);
+    else this.#backend.whenNotFull().then(this.#resume, this.#fail);
   }
 
+  readonly #fail = (error: unknown): void => this.#driver.fail(error);
+
+  readonly #resume = (): void => {
+    this.#guarded(() => this.#applySlice());
+    this.#driver.process();
+  };
+
   #applySlice(): void {
-    this.#isDeferred = false;
-    const deadlineMs = this.#clock.nowMs() + APPLY_SLICE_MS;
+    this.#state = 'between entries';
+    const deadlineMs = this.#clock.nowMs() + APPLY_SLICE_MS.value;
+    let count = 0;
     for (let message = this.#messages[0]; message !== undefined; message = this.#messages[0]) {
-      if (!this.#applyEntries(message, deadlineMs)) return;
-      this.#messages.shift();
-      this.#offset = 0;
-      const last = message.entries[message.entries.length - 1];
-      this.#unreported.push(message);
-      this.#report();
-      if (last !== undefined) this.#driver.outlets.owner.applied(last.index);
-      // A client that puts one large value after the other has a message for each of them.
-      if (this.#backend.isFull) {
-        this.#defer(this.#backend.whenNotFull());
+      const entry = message.entries[this.#offset];
+      if (entry === undefined) {
+        this.#finish(message);
+        // A client that puts one large value after the other has a message for each of them.
+        if (!this.#backend.isFull) continue;
+        this.#pause();
         return;
       }
+      // The first entry never pauses: a failed backend stays full, and it is the entry that reports the failure.
+      if (count > 0 && this.#mustPause(count, deadlineMs)) this.#pause();
+      else if (this.#awaitsWal(entry)) this.#state = 'awaits WAL';
+      if (this.#state !== 'between entries') {
+        if (this.#offset > 0) this.#driver.outlets.owner.applied(this.#index);
+        return;
+      }
+      if (!this.#apply(entry)) return;
+      count++;
     }
+    this.#state = 'idle';
     this.#whenEmpty?.();
     this.#whenEmpty = undefined;
   }
 
-  /** Returns true if all entries of the message are applied; otherwise the rest is deferred. */
-  #applyEntries({ entries }: Message, deadlineMs: number): boolean {
-    const { applier, owner } = this.#driver.outlets;
-    while (this.#offset < entries.length) {
-      const entry = entries[this.#offset];
-      if (entry === undefined) break;
-      const { index } = entry;
-      invariant(index === this.#index + 1, 'entries are applied without gaps', index, this.#index);
-      if (index > this.#durable.index && this.#mustBeDurable(entry)) {
-        this.#isDeferred = true;
-        this.#awaitsLog = true;
-        if (this.#offset > 0) owner.applied(this.#index);
-        return false;
-      }
-      this.#index = index;
-      const applying = applier.apply(entry);
-      this.#offset++;
-      if (applying !== undefined) {
-        this.#waitFor(applying, index);
-        return false;
-      }
-      const isMore = this.#offset < entries.length;
-      const room = this.#backend.isFull ? this.#backend.whenNotFull() : undefined;
-      // Reading the clock costs more than applying a small entry, so do it for every 32nd.
-      const isLate = (this.#offset & 31) === 0 && this.#clock.nowMs() > deadlineMs;
-      if (isMore && (isLate || room !== undefined)) {
-        owner.applied(index);
-        this.#defer(room);
-        return false;
-      }
-    }
-    return true;
+  #mustPause(count: number, deadlineMs: number): boolean {
+    if (this.#backend.isFull) return true;
+    return count % ENTRIES_PER_CLOCK_READ.value === 0 && this.#clock.nowMs() >= deadlineMs;
   }
 
-  /** Ticks, messages and writes to the log continue while an entry is applied over several turns. */
-  #waitFor(applying: Promise<void>, index: number): void {
-    const applied = applying.then(() => {
+  /** Returns false if the entry takes several turns. Ticks, messages and writes to the log continue meanwhile. */
+  #apply(entry: Entry): boolean {
+    const { index } = entry;
+    invariant(this.#state === 'between entries', 'no entry begins while another is open');
+    invariant(index === this.#index + 1, 'entries are applied without gaps', index, this.#index);
+    this.#state = 'in entry';
+    this.#index = index;
+    this.#offset++;
+    const applying = this.#driver.outlets.applier.apply(entry);
+    if (applying === undefined) {
+      this.#state = 'between entries';
+      return true;
+    }
+    this.#applying = applying.then(() => {
+      this.#state = 'between entries';
       this.#guarded(() => this.#driver.outlets.owner.applied(index));
-    });
-    this.#defer(applied);
-    this.#applying = applied.catch(() => {});
+      this.#resume();
+    }, this.#fail);
+    return false;
+  }
+
+  /** All entries of the first message are applied. */
+  #finish(message: Message): void {
+    this.#messages.shift();
+    this.#offset = 0;
+    this.#unreported.push(message);
+    this.#report();
+    if (message.entries.length > 0) this.#driver.outlets.owner.applied(this.#index);
   }
 
   #guarded(action: () => void): void {
@@ -230,7 +244,7 @@ export class ApplyQueue {
     try {
       action();
     } catch (error) {
-      this.#driver.fail(error);
+      this.#fail(error);
     }
   }
 }

@@ -1,4 +1,5 @@
 /** Bugs that are put in on purpose, to see that simulations find them. */
+import { APPLY_BUGS } from './apply.js';
 import { KNOWN_BUGS } from './known.js';
 import { LEASE_BUGS } from './leases.js';
 import type { PlantedBug } from './plant.js';
@@ -22,4 +23,5 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...KNOWN_BUGS,
   ...UNDO_BUGS,
   ...SERVICE_BUGS,
+  ...APPLY_BUGS,
 };
