@@ -6,6 +6,7 @@ import { WatchMessage } from '../../src/api/watch/watch-message.js';
 import { EventBatcher, WatchOutbox } from '../../src/api/watch/watch-outbox.js';
 import { encodeWatchResponse } from '../../src/api/watch/watch-responses.js';
 import { systemClock } from '../../src/base/clock.js';
+import { takeViolation } from '../../src/base/invariant.js';
 import { WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import { bytesOf, type Message } from '../../src/transport/index.js';
@@ -115,6 +116,27 @@ describe('The events of a stream', () => {
     add(3n, 6, eventOf('b'));
     await microtasks();
     assert.deepEqual(lines(), ['3 at 6: b']);
+  });
+
+  it('do not follow the end of a watcher whose earlier events could not be sent', async () => {
+    const { client, ended, add, lines } = createStream();
+    add(1n, 5, eventOf('a', 200_000));
+    client.isBroken = true;
+    add(1n, 6, eventOf('b', 200_000));
+    await microtasks();
+    assert.deepEqual([ended, lines()], [[1n], []]);
+  });
+
+  it('cannot be added while others are written, which would change their order', () => {
+    const events = [eventOf('a')];
+    const write = (): boolean => outbox.add(1n, 6, events, 1, false);
+    const outbox: WatchOutbox = new WatchOutbox(
+      { fragmentLimitBytes: FRAGMENT_LIMIT_BYTES },
+      { headers, turn: new EventBatcher(systemClock), write, failed() {} },
+    );
+    outbox.add(1n, 5, events, 1, false);
+    outbox.deliver();
+    assert.match(String(takeViolation()), /a write does not call its outbox/);
   });
 
   it('come in fragments for who asked for that', async () => {

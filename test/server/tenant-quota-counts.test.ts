@@ -3,14 +3,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AuthState } from '../../src/auth/index.js';
 import { silentLogger } from '../../src/base/logger.js';
+import { Semaphore } from '../../src/base/semaphore.js';
 import type { MvccStore } from '../../src/mvcc/index.js';
 import { PutRequest, TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { NOBODY } from '../../src/proto/internal-request.js';
 import { TenantQuotas } from '../../src/server/services/tenant-quotas/index.js';
+import { TenantQuota } from '../../src/server/services/tenant-quotas/tenant-quota.js';
 import { MemoryStore } from '../mvcc/memory-store.js';
-import { openStore, put, remove } from '../mvcc/support.js';
+import { finish, openStore, put, remove } from '../mvcc/support.js';
 import { ManualClock } from '../support/manual-clock.js';
-import { until } from '../support/wait.js';
+import { turns, until } from '../support/wait.js';
 
 const clientPut = (key: string, bytes = 0): PutRequest =>
   PutRequest.decode(PutRequest.encode({ key: Buffer.from(key), value: Buffer.alloc(bytes) }));
@@ -64,6 +66,55 @@ test('a deletion that is compacted while the keys are counted leaves no used byt
     clock.advance(1000);
     return used() === 0;
   });
+  clock.scope.close();
+});
+
+test('writes count once after a compaction has overtaken both watches of a role', async () => {
+  const store = await openStore(new MemoryStore(), { sliceWork: 16 });
+  const clock = new ManualClock();
+  let counts = 0;
+  const usage: MvccStore['inspector']['usage'] = async (...request) => {
+    const result = await store.inspector.usage(...request);
+    if (++counts === 1) for (let count = 0; count < 500; count++) put(store, 'other', '1');
+    return result;
+  };
+  const quota = new TenantQuota(
+    ['x', 'y'].map((name) => ({ start: `${name}/`, end: `${name}0` })),
+    { maxBytes: 1000, writesPerSecond: 1000 },
+    {
+      store: {
+        inspector: { usage },
+        openWatchStream: (sink) => store.openWatchStream(sink),
+        sizeAt: (key, revision) => store.sizeAt(key, revision),
+      },
+      scope: clock.scope,
+      turns: new Semaphore(1),
+    },
+  );
+  await until(() => store.watcherCounts.unsynced === 2);
+  await turns(3);
+  await store.compact(store.revision);
+  await until(() => store.watcherCounts.total === 0);
+  clock.advance(1000);
+  await turns(20);
+  const revision = put(store, 'x/1', 'value');
+  assert.equal(quota.usedBytes, store.sizeAt('x/1', revision));
+  assert.deepEqual(store.watcherCounts, { total: 2, unsynced: 0, streams: 1 });
+  clock.scope.close();
+});
+
+test('a key that changes twice in one revision counts once', async () => {
+  const store = await openStore(new MemoryStore());
+  put(store, 'kvorum/quotas//a/', '{"bytes":1000}');
+  const { clock, quotas } = openQuotas(store);
+  quotas.start();
+  const used = (): number | undefined => quotas.all.get('/a/')?.usedBytes;
+  await until(() => used() === 0);
+  // Nested transactions can do this, as in etcd.
+  const transaction = store.begin();
+  for (const value of ['first', 'second']) transaction.put('/a/1', Buffer.from(value), 0n);
+  const revision = finish(store, transaction);
+  assert.equal(used(), store.sizeAt('/a/1', revision));
   clock.scope.close();
 });
 

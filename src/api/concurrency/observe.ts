@@ -92,12 +92,13 @@ export class ObserveCall implements StreamReceiver, WatchSink {
 
   progress(): void {}
 
-  compacted(): void {
-    this.#replaceWatch(() => this.#findLeader());
+  compacted(watchId: bigint): void {
+    this.failed(watchId);
   }
 
-  failed(): void {
-    this.#replaceWatch(() => this.#findLeader());
+  failed(watchId: bigint): void {
+    // A watch that is being replaced is cancelled only after the current step.
+    if (watchId === this.#watchId) this.#replaceWatch(() => this.#findLeader());
   }
 
   /** Ends the current watch, and calls `next` when the hub has finished the current step. */

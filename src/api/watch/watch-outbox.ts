@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { invariant } from '../../base/invariant.js';
 import { varint64Size, writeVarint64 } from '../../base/varint.js';
 import type { Message } from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
@@ -14,13 +15,14 @@ const MAX_WAITING_BYTES = 256 * 1024;
  */
 const MAX_BLOCK_BYTES = 8 * 1024 * 1024;
 const NO_ID = Buffer.alloc(0);
+const NO_REENTRY = 'a write does not call its outbox';
 
 /** Limit of responses per turn, some milliseconds of work. */
 const RESPONSES_PER_TURN = 4096;
 
 /** An object that has work to do at the end of the turn. */
 export interface TurnMember {
-  /** Returns how many responses it has sent. */
+  /** Returns how many responses it has sent. It must not throw, because other streams come after it. */
   turnEnds(): number;
 }
 
@@ -87,7 +89,7 @@ export interface OutboxDependencies {
   readonly turn: EventBatcher;
   /** Sends a message to the stream's client; returns false if the client reads too slowly. */
   readonly write: (message: Message) => boolean;
-  /** Called with a watcher whose events could not be sent. */
+  /** Called with a watcher whose events could not be sent. It must not throw. */
   readonly failed: (watchId: bigint) => void;
 }
 
@@ -101,6 +103,8 @@ class Waiting {
   fragment = false;
   /** Bytes of the events alone. */
   sizeBytes = 0;
+  /** Some of its events were lost, so it must get no later ones. */
+  hasFailed = false;
 
   constructor(id: bigint) {
     this.id = id;
@@ -125,6 +129,7 @@ export class WatchOutbox implements TurnMember {
   #waitingBytes = 0;
   #isInTurn = false;
   #isFull = false;
+  #isDelivering = false;
 
   constructor(options: { readonly fragmentLimitBytes: number }, dependencies: OutboxDependencies) {
     this.#fragmentLimitBytes = options.fragmentLimitBytes;
@@ -139,14 +144,16 @@ export class WatchOutbox implements TurnMember {
     sizeBytes: number,
     fragment: boolean,
   ): boolean {
+    invariant(!this.#isDelivering, NO_REENTRY);
+    const waiting = this.#watchers.get(id) ?? this.#newWatcher(id);
     if (this.#waitingBytes > 0 && this.#waitingBytes + sizeBytes > MAX_WAITING_BYTES) {
       this.deliver();
     }
+    if (waiting.hasFailed) return !this.#isFull;
     if (sizeBytes > MAX_BLOCK_BYTES) {
       this.#sendLong(id, revision, events, fragment);
       return !this.#isFull;
     }
-    const waiting = this.#watchers.get(id) ?? this.#newWatcher(id);
     let { run } = waiting;
     if (run === undefined) {
       run = this.#dependencies.turn.root;
@@ -189,11 +196,13 @@ export class WatchOutbox implements TurnMember {
    * received events.
    */
   deliver(): number {
+    invariant(!this.#isDelivering, NO_REENTRY);
     const filled = this.#filled;
     if (filled.length === 0) return 0;
     this.#filled = [];
     this.#waitingBytes = 0;
     const failed: bigint[] = [];
+    this.#isDelivering = true;
     for (const waiting of filled) {
       const { run } = waiting;
       if (run === undefined) continue;
@@ -201,11 +210,13 @@ export class WatchOutbox implements TurnMember {
         this.#send(waiting, run);
       } catch {
         // The others must still get their events.
+        waiting.hasFailed = true;
         failed.push(waiting.id);
       }
       waiting.run = undefined;
       waiting.sizeBytes = 0;
     }
+    this.#isDelivering = false;
     for (const id of failed) this.#dependencies.failed(id);
     return filled.length;
   }

@@ -25,6 +25,8 @@ import { encodeWatchResponse, type WatchResponseFields } from './watch-responses
 
 /** Fragments may exceed the maximum request size by this much. */
 const FRAGMENT_MARGIN_BYTES = 512 * 1024;
+/** The id in a progress notification for the whole stream. */
+const ALL_WATCHES = -1n;
 
 /** The Watch service. */
 export function watchMethods(
@@ -101,8 +103,14 @@ class WatchCall implements StreamReceiver, WatchSink {
       else if (request.cancelRequest !== undefined) this.#cancel(request.cancelRequest.watchId);
       else if (request.progressRequest !== undefined) this.#stream.requestProgress();
     } catch (error) {
-      this.#call.end(toStreamError(error));
+      this.#end(error);
     }
+  }
+
+  #end(error: unknown): void {
+    // A transport may report the end later, and nothing may be written until then.
+    this.closed();
+    this.#call.end(toStreamError(error));
   }
 
   /** The watches continue: a client may close its sending side and still read. */
@@ -203,11 +211,19 @@ class WatchCall implements StreamReceiver, WatchSink {
   }
 
   progress(watchId: bigint, revision: number): void {
-    this.#respond({ watchId, revision });
+    if (watchId === ALL_WATCHES || this.#survivesDelivery(watchId))
+      this.#respond({ watchId, revision });
   }
 
   compacted(watchId: bigint, compactRevision: number): void {
+    if (!this.#survivesDelivery(watchId)) return;
     this.#respond({ watchId, revision: 0, canceled: true, compactRevision });
+  }
+
+  /** Sends the pending events. Returns false if that has failed for this watch, and has ended it. */
+  #survivesDelivery(watchId: bigint): boolean {
+    this.#outbox.deliver();
+    return this.#sizesBytes.has(watchId);
   }
 
   /** The watch ends: it would go on without these events. */
@@ -226,7 +242,12 @@ class WatchCall implements StreamReceiver, WatchSink {
     if (this.#isClosed) return;
     this.#outbox.deliver();
     if (this.#isClosed) return;
-    if (!this.#call.write(encodeWatchResponse(this.#headers, response))) this.isFull = true;
+    try {
+      if (!this.#call.write(encodeWatchResponse(this.#headers, response))) this.isFull = true;
+    } catch (error) {
+      // Otherwise the client could wait for a watch that has ended.
+      this.#end(error);
+    }
   }
 }
 

@@ -258,8 +258,8 @@ export class CatchUp {
     for (const watcher of [...this.pass.group]) {
       const next = Math.max(watcher.nextRevision, this.pass.cursor);
       if (next >= this.dependencies.space.compactedRevision) continue;
-      this.pass.group.remove(watcher);
-      this.endIfCompacted(watcher, next);
+      // The sink of an earlier one may have cancelled it.
+      if (this.pass.group.remove(watcher)) this.endIfCompacted(watcher, next);
     }
     this.pass.cursor = this.dependencies.space.compactedRevision;
   }

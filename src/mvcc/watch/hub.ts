@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
 import type { KeySpace } from '../key-space.js';
@@ -33,6 +34,10 @@ export const MAX_CATCHING_UP = 4096;
  * All watchers. Those that are up to date receive the events of a transaction in the step that ends it. Those
  * that lag behind, or whose stream is full, catch up later from the stored records. So a slow client delays
  * neither writers nor other clients.
+ *
+ * A sink is called in the middle of loops over watchers. It may create and cancel watchers, request progress, resume
+ * other streams, close any stream, or throw. So these loops look at a watcher's state again after each call of a sink,
+ * and after each turn. A sink must not change or replace the store.
  */
 export class WatchHub implements StreamHub {
   private readonly space: KeySpace;
@@ -47,12 +52,15 @@ export class WatchHub implements StreamHub {
   private watcherCount = 0;
   private isSuspended = false;
   sentEventCount = 0;
+  openSinkCalls = 0;
+  readonly logger: Logger;
 
   constructor(options: WatchHubOptions, dependencies: WatchHubDependencies) {
     const { space, store, logger } = dependencies;
     const clock = new Scope(dependencies.clock);
     this.scope = clock;
     this.space = space;
+    this.logger = logger;
     this.catchUp = new CatchUp(options, {
       space,
       store,
@@ -92,6 +100,7 @@ export class WatchHub implements StreamHub {
    * too many events are waiting, and no more changes should be made until it resolves.
    */
   notify(changes: RevisionChanges): Promise<void> | undefined {
+    invariant(this.openSinkCalls === 0, 'no sink changes the store');
     this.notifier.notify(changes);
     return this.notifier.backpressure;
   }
@@ -156,7 +165,8 @@ export class WatchHub implements StreamHub {
   // Changes of a watcher's state.
 
   private makeUnsynced(watcher: Watcher, nextRevision: number): void {
-    this.synced.remove(watcher);
+    const wasSynced = this.synced.remove(watcher);
+    invariant(wasSynced, 'only a watcher that is up to date falls behind');
     watcher.nextRevision = nextRevision;
     this.setUnsynced(watcher);
   }
@@ -173,8 +183,9 @@ export class WatchHub implements StreamHub {
 
   private leaveUnsynced(watcher: Watcher): void {
     const { owner } = watcher;
+    const wasUnsynced = owner.unsynced.delete(watcher);
+    invariant(wasUnsynced, 'only a watcher that lags stops lagging');
     this.unsyncedCount--;
-    owner.unsynced.delete(watcher);
     // Let the next watchers of the stream start, if more are waiting than may catch up at the same time.
     if (--owner.catchingUp <= 0 && owner.unsynced.size > 0 && !owner.isPaused) {
       this.resumeStream(owner);
@@ -190,14 +201,16 @@ export class WatchHub implements StreamHub {
   private reportCompacted(watcher: Watcher): void {
     this.leaveUnsynced(watcher);
     watcher.state = 'compacted';
-    watcher.owner.sink.compacted(watcher.id, this.space.compactedRevision);
+    const { id, owner } = watcher;
+    owner.respond(() => owner.sink.compacted(id, this.space.compactedRevision));
   }
 
   private reportFailed(watcher: Watcher): void {
     if (watcher.state === 'synced') this.synced.remove(watcher);
     else this.leaveUnsynced(watcher);
     watcher.state = 'failed';
-    watcher.owner.sink.failed(watcher.id);
+    const { id, owner } = watcher;
+    owner.respond(() => owner.sink.failed(id));
   }
 
   // Replacing and closing the store.
@@ -207,6 +220,7 @@ export class WatchHub implements StreamHub {
    * count as lagging, nothing is sent, and new watchers wait too.
    */
   suspend(): void {
+    invariant(this.openSinkCalls === 0, 'no sink replaces or closes the store');
     this.isSuspended = true;
     this.catchUp.clear();
     const next = this.notifier.unsentRevision ?? this.space.revision + 1;

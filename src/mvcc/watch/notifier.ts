@@ -62,6 +62,8 @@ export class Notifier {
   /** The revisions that are being sent or wait for it. */
   #waiting: RevisionChanges[] = [];
   #waitingChanges = 0;
+  /** The revision that {@link notify} is sending at once. Sinks can see the hub meanwhile. */
+  #immediateRevision: number | undefined;
   #workLeft = 0;
   #gatheredEvents = 0;
   #gatheredBytes = 0;
@@ -76,7 +78,7 @@ export class Notifier {
 
   /** The first revision that some watchers have not received yet; undefined if there is none. */
   get unsentRevision(): number | undefined {
-    return this.#waiting[0]?.revision;
+    return this.#immediateRevision ?? this.#waiting[0]?.revision;
   }
 
   /** A promise if so many changes are waiting that no more should be made until it resolves. */
@@ -85,13 +87,22 @@ export class Notifier {
     return new Promise((resolve) => this.#backlogWaiters.push(resolve));
   }
 
-  notify({ revision, listedChanges, changedSpan }: RevisionChanges): void {
-    const { synced } = this.#dependencies;
+  notify(changes: RevisionChanges): void {
     if (this.#waiting.length > 0) {
-      this.#enqueue({ revision, listedChanges, changedSpan });
+      this.#enqueue(changes);
       return;
     }
-    if (synced.size === 0) return;
+    if (this.#dependencies.synced.size === 0) return;
+    this.#immediateRevision = changes.revision;
+    try {
+      this.#sendFirstTurn(changes);
+    } finally {
+      this.#immediateRevision = undefined;
+    }
+  }
+
+  #sendFirstTurn({ revision, listedChanges, changedSpan }: RevisionChanges): void {
+    const { synced } = this.#dependencies;
     const first = onlyOf(listedChanges);
     if (first !== undefined) {
       const matches: Watcher[] = [];
@@ -119,9 +130,10 @@ export class Notifier {
     this.#release();
   }
 
-  #enqueue(changes: RevisionChanges): void {
-    this.#waiting.push(changes);
-    this.#waitingChanges += changes.listedChanges?.length ?? 0;
+  #enqueue({ revision, listedChanges, changedSpan }: RevisionChanges): void {
+    // A copy, because the transaction itself may be large.
+    this.#waiting.push({ revision, listedChanges, changedSpan });
+    this.#waitingChanges += listedChanges?.length ?? 0;
   }
 
   #release(): void {
@@ -131,16 +143,12 @@ export class Notifier {
   }
 
   async #sendRest(begun: Generator<void, void>, epoch: number): Promise<void> {
-    const { clock, logger } = this.#dependencies;
+    const { clock } = this.#dependencies;
     for (let steps = begun; ; ) {
       await nextTurn(clock);
       if (this.#epoch !== epoch) return;
       this.#workLeft = WORK_PER_TURN;
-      try {
-        if (steps.next().done !== true) continue;
-      } catch (error) {
-        logger.error('cannot send a change to watchers', { error: String(error) });
-      }
+      if (steps.next().done !== true) continue;
       const finished = this.#waiting.shift();
       this.#waitingChanges -= finished?.listedChanges?.length ?? 0;
       if (this.#waitingChanges < MAX_WAITING_CHANGES) this.#release();
@@ -150,12 +158,18 @@ export class Notifier {
     }
   }
 
-  #stepsOf(changes: RevisionChanges): Generator<void, void> {
-    const { revision, listedChanges, changedSpan } = changes;
-    if (listedChanges === undefined) return this.#leaveBehind(revision, changedSpan);
-    const first = onlyOf(listedChanges);
-    if (first !== undefined) return this.#sendEventInTurns(revision, first);
-    return this.#sendBatches(revision, listedChanges);
+  *#stepsOf({ revision, listedChanges, changedSpan }: RevisionChanges): Generator<void, void> {
+    try {
+      const first = onlyOf(listedChanges);
+      if (listedChanges === undefined) yield* this.#leaveBehind(revision, changedSpan);
+      else if (first !== undefined) yield* this.#sendEventInTurns(revision, first);
+      else yield* this.#sendBatches(revision, listedChanges);
+    } catch (error) {
+      const { logger } = this.#dependencies;
+      logger.error('cannot send a change to watchers', { error: errorText(error) });
+      // Otherwise those that were not reached would go on without this revision.
+      yield* this.#leaveBehind(revision, undefined);
+    }
   }
 
   /**
@@ -166,9 +180,11 @@ export class Notifier {
     const { synced, fellBehind } = this.#dependencies;
     for (const watcher of synced) {
       if (this.#takeWork()) yield;
-      // The others were created or have caught up since, or start later.
-      const isConcerned = span === undefined || overlaps(watcher.range, span);
-      if (isConcerned && watcher.nextRevision <= revision) fellBehind(watcher, revision);
+      // It may have been cancelled between two turns, have been created or have caught up since, or start later.
+      if (watcher.state !== 'synced' || watcher.nextRevision > revision) continue;
+      if (span !== undefined && !overlaps(watcher.range, span)) continue;
+      watcher.batch.clear();
+      fellBehind(watcher, revision);
     }
   }
 

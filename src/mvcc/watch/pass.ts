@@ -134,6 +134,8 @@ export class Pass {
   }
 
   #gather(watcher: Watcher, main: number, event: ChangeEvent): void {
+    // The sink of an earlier watcher may have cancelled it.
+    if (watcher.state !== 'unsynced') return;
     const { batch } = watcher;
     const mustBeSent = batch.lastRevision !== main && this.#isFull(batch);
     if (mustBeSent && !watcher.owner.isPaused) this.#deliver(watcher);
@@ -141,7 +143,7 @@ export class Pass {
       this.#drop(watcher, main);
       return;
     }
-    // The previous responses may have closed its stream.
+    // So may its own sink.
     if (watcher.state !== 'unsynced') return;
     if (this.#isTooMuch(batch.events.length, batch.sizeBytes)) {
       this.#drop(watcher, main);

@@ -42,7 +42,8 @@ export class ProgressTimer {
     const { revision, isNotifying } = this.hub;
     // A watcher must not hear of a revision before it has received its events.
     if (isNotifying) return;
-    for (const watcher of this.watchers) {
+    // A copy, because a sink may add watchers.
+    for (const watcher of [...this.watchers]) {
       const wasBusy = watcher.sentSinceTick;
       watcher.sentSinceTick = false;
       if (!wasBusy) watcher.sendProgress(revision);

@@ -1,3 +1,5 @@
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
 import { rangeEnds } from '../key-range.js';
 import type { WatchCreated, WatchedRange, WatchRequest, WatchSink, WatchStream } from '../types.js';
 import type { Watcher, WatcherOwner } from './watcher.js';
@@ -14,6 +16,9 @@ export interface StreamHub {
   readonly isNotifying: boolean;
   /** Number of events sent since the start. */
   sentEventCount: number;
+  /** Number of calls of sinks that have not returned yet. */
+  openSinkCalls: number;
+  readonly logger: Logger;
   /** Creates a watcher; the request is already validated. Nothing is sent in this step. */
   register(stream: HubStream, id: bigint, request: WatchRequest): Watcher;
   unregister(watcher: Watcher): void;
@@ -57,8 +62,33 @@ export class HubStream implements WatchStream, WatcherOwner {
     for (const { id, range } of this.watchers.values()) yield { id, ...rangeEnds(range) };
   }
 
-  eventsSent(count: number): void {
-    this.hub.sentEventCount += count;
+  sendEvents(
+    watcher: Watcher,
+    revision: number,
+    events: readonly Buffer[],
+    sizeBytes: number,
+  ): void {
+    const { hub, sink } = this;
+    hub.sentEventCount += events.length;
+    hub.openSinkCalls++;
+    try {
+      if (!sink.events(watcher.id, revision, events, sizeBytes, watcher.fragment))
+        this.isPaused = true;
+    } finally {
+      hub.openSinkCalls--;
+    }
+  }
+
+  respond(call: () => void): void {
+    const { hub } = this;
+    hub.openSinkCalls++;
+    try {
+      call();
+    } catch (error) {
+      hub.logger.error('cannot send a response to a watcher', { error: errorText(error) });
+    } finally {
+      hub.openSinkCalls--;
+    }
   }
 
   create(request: WatchRequest): WatchCreated {
@@ -98,7 +128,7 @@ export class HubStream implements WatchStream, WatcherOwner {
     if (this.check?.revision !== revision) this.beginCheck(revision);
     if (this.check === undefined || !isPassed(this.check)) return;
     this.progressRevision = revision;
-    this.sink.progress(NO_ID, revision);
+    this.respond(() => this.sink.progress(NO_ID, revision));
   }
 
   private beginCheck(revision: number): void {

@@ -5,8 +5,15 @@ import type { WatchRequest, WatchSink } from '../types.js';
 
 /** The interface of a stream for its watchers. */
 export interface WatcherOwner {
-  /** Counts events that are sent to the client. */
-  eventsSent(count: number): void;
+  /** Passes events to the sink, and pauses the stream if that is full. Throws what the sink throws. */
+  sendEvents(
+    watcher: Watcher,
+    revision: number,
+    events: readonly Buffer[],
+    sizeBytes: number,
+  ): void;
+  /** Passes a response without events to the sink. If that throws, the error is only logged. */
+  respond(call: () => void): void;
   readonly sink: WatchSink;
   /** The sink is full, so nothing may be sent. */
   isPaused: boolean;
@@ -92,7 +99,7 @@ export class Watcher {
     if (this.state !== 'synced' || this.startRevision > revision || isPaused || sink.isFull)
       return false;
     this.#knownRevision = revision;
-    sink.progress(this.id, revision);
+    this.owner.respond(() => sink.progress(this.id, revision));
     return true;
   }
 
@@ -100,11 +107,11 @@ export class Watcher {
   send(revision: number, events: readonly Buffer[], sizeBytes: number): void {
     this.sentSinceTick = true;
     this.#knownRevision = this.#nextRevision - 1;
-    const { owner } = this;
-    owner.eventsSent(events.length);
-    if (!owner.sink.events(this.id, revision, events, sizeBytes, this.fragment)) {
-      owner.isPaused = true;
-    }
+    invariant(
+      this.state === 'synced' || this.state === 'unsynced',
+      'a watcher that has ended gets no events',
+    );
+    this.owner.sendEvents(this, revision, events, sizeBytes);
   }
 }
 

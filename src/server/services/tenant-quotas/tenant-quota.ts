@@ -1,3 +1,4 @@
+import { invariant } from '../../../base/invariant.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { QuotaRule } from '../../../base/quota-rule.js';
 import { Scope } from '../../../base/scope.js';
@@ -95,6 +96,7 @@ export class TenantQuota implements WatchSink {
   }
 
   #watchFrom(startRevision: number): void {
+    invariant(this.#stream === undefined, 'a quota has one stream, or writes would count twice');
     this.#stream = this.#dependencies.store.openWatchStream(this);
     for (const range of watchedRanges(this.#keys)) {
       this.#stream.create({
@@ -120,8 +122,15 @@ export class TenantQuota implements WatchSink {
   events(_id: bigint, _revision: number, events: readonly Buffer[]): boolean {
     this.#writes.used(events.length);
     let grownBytes = 0;
+    // Nested transactions can change a key twice in one revision, and the index knows only the sum.
+    const countedAt = new Map<string, number>();
     for (const event of events) {
-      const bytes = this.#growthBy(event);
+      const { kv } = Event.decode(event);
+      if (kv === undefined) continue;
+      const key = kv.key.toString('latin1');
+      if (countedAt.get(key) === kv.modRevision) continue;
+      countedAt.set(key, kv.modRevision);
+      const bytes = this.#growthBy(key, kv.modRevision);
       if (bytes === undefined) {
         this.#scheduleCount();
         return true;
@@ -133,18 +142,15 @@ export class TenantQuota implements WatchSink {
   }
 
   /**
-   * By how many bytes a change increases the stored data, without old versions. The index knows this. The event
+   * By how many bytes a revision increases the stored data of a key, without old versions. The index knows this. The event
    * could contain the replaced record, but then a deletion of many keys would read all of them into memory.
    *
    * Undefined if a compaction has overtaken the watch, for example during the first count.
    */
-  #growthBy(event: Buffer): number | undefined {
+  #growthBy(key: string, revision: number): number | undefined {
     const { store } = this.#dependencies;
-    const { kv } = Event.decode(event);
-    if (kv === undefined) return 0;
-    const key = kv.key.toString('latin1');
-    const before = store.sizeAt(key, kv.modRevision - 1);
-    const after = store.sizeAt(key, kv.modRevision);
+    const before = store.sizeAt(key, revision - 1);
+    const after = store.sizeAt(key, revision);
     return before === undefined || after === undefined ? undefined : after - before;
   }
 
