@@ -6,6 +6,8 @@ import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js'
 import type { Dice } from '../support/dice.js';
 import { Backups } from './backup.js';
 import { SimClient } from './client.js';
+import { isOfKvClient } from './kv/keys.js';
+import { KvClient } from './kv/kv-client.js';
 import { LeaseClient } from './lease-client.js';
 import type { SimMachine } from './member.js';
 import { PageReader } from './page-reader.js';
@@ -47,6 +49,7 @@ export class Clients {
   readonly #partWatcher: PartWatcher;
   readonly #pageReader: PageReader | undefined;
   readonly #undoer: Undoer | undefined;
+  readonly #kvClient: KvClient | undefined;
   readonly #users: Users | undefined;
   readonly #readers: readonly { readonly failure: unknown; stop(): void }[];
   readonly #machines: () => readonly SimMachine[];
@@ -64,6 +67,7 @@ export class Clients {
     { writers, longestPauseMs, deleteWeight, readers, leases, longestTtlSeconds }: Scenario,
     dice: Dice,
     scheduler: Scheduler,
+    seed: number,
   ) {
     this.#machines = machines;
     const known = new Map<SimMachine, Target>();
@@ -97,6 +101,7 @@ export class Clients {
     this.#pageReader = perhaps('lists', () => new PageReader(clients, dice, scheduler));
     this.#users = perhaps('users', () => new Users(machines, this.#putAs, dice, scheduler));
     this.#undoer = perhaps('undo', () => new Undoer(clients, dice, scheduler));
+    this.#kvClient = perhaps('whole KV API', () => new KvClient(this, seed, scheduler));
     if (readers.includes('reads of the past'))
       this.#pastIsRead = this.#readThePast(dice, scheduler);
     const all = [this.#watcher, this.#secondWatcher, this.#partWatcher, this.#pageReader];
@@ -134,6 +139,10 @@ export class Clients {
       if (target === undefined) continue;
       await this.#record(this.load.putLarge(name, target));
     }
+  }
+
+  get machines(): readonly SimMachine[] {
+    return this.#machines();
   }
 
   /** Everything that has happened, as far as a watcher was told of it. */
@@ -185,6 +194,7 @@ export class Clients {
     for (const client of this.leases) client.check(this.#machines());
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#undoer?.failure !== undefined) throw this.#undoer.failure;
+    if (this.#kvClient?.failure !== undefined) throw this.#kvClient.failure;
     if (this.backups.failure !== undefined) throw this.backups.failure;
     for (const { failure } of this.#readers) if (failure !== undefined) throw failure;
   }
@@ -192,7 +202,12 @@ export class Clients {
   /** Throws if all that clients have seen does not come from one timeline; `revisions` must be complete. */
   checkHistory(): void {
     if (!this.#hasOneHistory) return;
-    checkRevisions(this.revisions, this.load.operations, isOfUndoer);
+    checkRevisions(
+      this.revisions,
+      this.load.operations,
+      (key) => isOfUndoer(key) || isOfKvClient(key),
+    );
+    this.#kvClient?.checkAll(this.revisions, this.load.operations);
     this.#undoer?.checkAll(this.revisions);
     checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);
@@ -208,6 +223,7 @@ export class Clients {
       this.load.stop(),
       this.#users?.stop(),
       this.#undoer?.stop(),
+      this.#kvClient?.stop(),
       this.#pastIsRead,
     ]);
   }

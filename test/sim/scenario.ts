@@ -13,6 +13,7 @@ export const READERS = [
   'users',
   'reads of the past',
   'undo',
+  'whole KV API',
 ] as const;
 export type Reader = (typeof READERS)[number];
 
@@ -103,6 +104,9 @@ const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;
 /** These are there in fewer runs: they write all the time, and most of what goes wrong does so without them. */
 const UNDO_PERCENT = 10;
+const KV_PERCENT = 35;
+/** These have dice of their own. */
+const DRAWN_APART: ReadonlySet<Reader> = new Set(['undo', 'whole KV API']);
 const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
 
 /**
@@ -111,8 +115,11 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  */
 export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   const drawn = { ...withoutUndo(seed, bias), limits: limitsOf(seed, bias) };
-  const hasUndo = bias.readers === undefined && new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT);
-  return hasUndo ? { ...drawn, readers: [...drawn.readers, 'undo'] } : drawn;
+  if (bias.readers !== undefined) return drawn;
+  const readers = [...drawn.readers];
+  if (new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT)) readers.push('undo');
+  if (new Dice(`${seed} KV`).chance(KV_PERCENT)) readers.push('whole KV API');
+  return { ...drawn, readers };
 }
 
 function limitsOf(seed: number, { limits = {} }: Bias): Limits {
@@ -182,7 +189,7 @@ function pair(dice: Dice): Bias {
 
 function readersOf(dice: Dice, percent: number): Reader[] {
   return READERS.filter(
-    (name) => name !== 'undo' && dice.chance(SELDOM.has(name) ? percent / 3 : percent),
+    (name) => !DRAWN_APART.has(name) && dice.chance(SELDOM.has(name) ? percent / 3 : percent),
   );
 }
 

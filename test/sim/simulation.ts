@@ -179,7 +179,7 @@ export class Simulation {
     this.relocation = new Relocation([...this.#members, this.#guest], this);
     this.#operator = new Operator(() => this.machines, scheduler);
     for (const machine of this.machines) machine.start();
-    this.clients = new Clients(() => this.machines, scenario, dice, scheduler);
+    this.clients = new Clients(() => this.machines, scenario, dice, scheduler, seed);
     // The checks of the whole history begin with an empty store.
     if (this.has('snapshot file')) this.clients.forgetHistory();
     this.standbys =

@@ -1,3 +1,4 @@
+import { GrpcCode } from '../../src/base/errors.js';
 import {
   bytesOf,
   type ClientIdentity,
@@ -14,8 +15,8 @@ const WINDOW_MESSAGES = 2;
 /** Whoever has opened a stream. */
 export interface StreamClient {
   take(message: Buffer): void;
-  /** Once, with an error's text if there was one; not if the client has ended the stream. */
-  ended(reason: string): void;
+  /** Once, with an error's text and code if there was one; not if the client has ended the stream. */
+  ended(reason: string, code: number): void;
 }
 
 /** A stream between a client and a process. */
@@ -36,7 +37,7 @@ export class SimStream {
   constructor(process: Life, method: StreamMethod, client: StreamClient, identity: ClientIdentity) {
     this.#process = process;
     this.#client = client;
-    this.#forgetEnd = process.atEnd(() => this.#end('connection closed'));
+    this.#forgetEnd = process.atEnd(() => this.#end('connection closed', GrpcCode.unavailable));
     this.#receiver = method.open({
       metadata: () => undefined,
       client: identity,
@@ -45,7 +46,9 @@ export class SimStream {
         process.later(WAY_MS, () => {
           if (this.#isOver) return;
           this.#receiver.closed();
-          this.#end(error?.message ?? '');
+          // What was written before a regular end is not lost.
+          if (error === null) for (const message of this.#unread.splice(0)) this.#take(message);
+          this.#end(error?.message ?? '', error?.code ?? 0);
         });
       },
     });
@@ -55,6 +58,13 @@ export class SimStream {
     this.#process.later(WAY_MS, () => {
       if (this.#isMemberWaiting) this.#unheard.push(message);
       else if (!this.#isOver) this.#receiver.message(message);
+    });
+  }
+
+  /** The client will send nothing more. */
+  halfClose(): void {
+    this.#process.later(WAY_MS, () => {
+      if (!this.#isOver) this.#receiver.halfClosed();
     });
   }
 
@@ -109,10 +119,10 @@ export class SimStream {
     if (!this.#isOver) this.#client.take(message);
   }
 
-  #end(reason: string): void {
+  #end(reason: string, code: number): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#forgetEnd();
-    this.#client.ended(reason);
+    this.#client.ended(reason, code);
   }
 }

@@ -105,11 +105,25 @@ export class RevisionLog<Kept extends Change<Versions>> {
 
 /** Keeps whole values, as text. */
 export class Revisions extends RevisionLog<Change> {
+  readonly #leases = new Map<string, bigint>();
+
   constructor() {
     super(({ key, value, createRevision, modRevision, version }, { type }) => {
       const stored = { value: value.toString(), createRevision, modRevision, version };
       return { key: key.toString(), stored: type === 0 ? stored : undefined };
     });
+  }
+
+  override append(events: readonly Event[]): void {
+    super.append(events);
+    for (const { kv } of events) {
+      if (kv?.lease) this.#leases.set(`${kv.modRevision} ${kv.key}`, kv.lease);
+    }
+  }
+
+  /** The lease with which a revision has put a key; 0n for none. */
+  leaseOf(key: string, revision: number): bigint {
+    return this.#leases.get(`${revision} ${key}`) ?? 0n;
   }
 }
 

@@ -23,7 +23,7 @@ const text = (bytes: Buffer): string => bytes.toString('latin1');
 
 /** The records of a range in the middle of a revision, as {@link RangeRequest} asks for them. */
 export function expectedRange(
-  model: Model,
+  model: Pick<Model, 'range'>,
   request: RangeRequest,
   revision: number,
   changes?: number,
@@ -76,7 +76,10 @@ function compareBy(target: SortTarget, a: KeyValue, b: KeyValue): number {
 }
 
 /** Whether a comparison holds at the newest revision. */
-export function expectedToHold(model: Model, comparison: Compare): boolean {
+export function expectedToHold(
+  model: Pick<Model, 'range' | 'revision'>,
+  comparison: Compare,
+): boolean {
   const records = model.range(text(comparison.key), text(comparison.rangeEnd), model.revision);
   if (records.length === 0 && comparison.target === CompareTarget.VALUE) return false;
   const kvs =

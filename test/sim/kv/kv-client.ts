@@ -1,0 +1,234 @@
+import assert from 'node:assert/strict';
+import { EtcdError, GrpcCode } from '../../../src/base/errors.js';
+import {
+  KV,
+  Lease,
+  type RangeRequest,
+  type RequestOp,
+  type ResponseOp,
+} from '../../../src/proto/generated/etcdserverpb.js';
+import type { Operation } from '../../cluster/support/operations.js';
+import type { Revisions } from '../../cluster/support/revisions.js';
+import { Dice } from '../../support/dice.js';
+import { GrpcError } from '../../support/grpc.js';
+import { SimClient } from '../client.js';
+import type { SimMachine } from '../member.js';
+import type { Scheduler } from '../scheduler.js';
+import { callStream, callUnary, TIMEOUT } from './calls.js';
+import { headerOf, type KvCall, KvJudge } from './judge.js';
+import { MISSING_LEASE } from './keys.js';
+import { KvRequests } from './requests.js';
+import { invalidity } from './validation.js';
+
+/** Requests come in bursts, so that they meet each other's turns. */
+const MOST_AT_ONCE = 5;
+const LONGEST_PAUSES_MS = [100, 200, 400];
+/** Long runs are mostly waits. The pauses grow by their first length with each such number of calls. */
+const CALLS_PER_SLOWDOWN = 100;
+const LONGEST_STREAM_PAUSE_MS = 100;
+const LEASES = 2;
+/** A lease outlasts every request that names it, and ends by itself if a revocation is lost. */
+const LEASE_TTL_SECONDS = 40;
+const LEASE_USE_MS = 10_000;
+
+const WEIGHTS = { unary: 84, stream: 12, compaction: 4 } as const;
+
+/** After these a request may have happened or not. */
+const OPEN_OUTCOMES: ReadonlySet<number> = new Set([
+  GrpcCode.deadlineExceeded,
+  GrpcCode.resourceExhausted,
+  GrpcCode.unavailable,
+]);
+
+export interface KvCluster {
+  readonly machines: readonly SimMachine[];
+  /** All who watch everything have seen this revision, so it may be compacted. */
+  readonly seenRevision: number;
+  /** False once a loss of writes was accepted. */
+  readonly hasOneHistory: boolean;
+}
+
+/** Uses the whole KV service on keys of its own, at any member. {@link KvJudge} checks the answers at the end. */
+export class KvClient {
+  failure: unknown;
+  readonly #cluster: KvCluster;
+  readonly #dice: Dice;
+  readonly #scheduler: Scheduler;
+  readonly #known = { revision: 1, leases: [] as bigint[] };
+  readonly #requests: KvRequests;
+  readonly #calls: KvCall[] = [];
+  /** When each lease was asked for. */
+  readonly #leases = new Map<bigint, number>();
+  readonly #endedLeases = new Set<bigint>();
+  readonly #underWay = new Set<Promise<void>>();
+  readonly #running: Promise<void>;
+  #grants = 0;
+  #isStopped = false;
+
+  constructor(cluster: KvCluster, seed: number, scheduler: Scheduler) {
+    this.#cluster = cluster;
+    this.#dice = new Dice(seed ^ 0x4b56);
+    this.#scheduler = scheduler;
+    this.#requests = new KvRequests(this.#dice, this.#known);
+    this.#running = this.#run();
+  }
+
+  /** Resolves when nothing is under way any more, and its leases are revoked. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+  }
+
+  /** `whole` must be complete. `others` are the requests of the other clients. */
+  checkAll(whole: Revisions, others: readonly Operation[]): void {
+    new KvJudge(whole, this.#calls, others).check(this.#endedLeases);
+  }
+
+  async #run(): Promise<void> {
+    const dice = this.#dice;
+    const longestPauseMs = dice.oneOf(LONGEST_PAUSES_MS);
+    while (!this.#isStopped) {
+      const slowdown = 1 + this.#calls.length / CALLS_PER_SLOWDOWN;
+      await this.#scheduler.sleep(dice.below(longestPauseMs) * slowdown);
+      this.#renewLeases();
+      for (let left = dice.between(1, MOST_AT_ONCE); left > 0; left--) {
+        this.#begin((machine) => this.#ask(machine));
+        await this.#scheduler.sleep(dice.below(3));
+      }
+    }
+    await Promise.all(this.#underWay);
+    for (const id of this.#leases.keys()) this.#revoke(id);
+    await Promise.all(this.#underWay);
+  }
+
+  /** Does something at a machine that serves, beside all else that is under way. */
+  #begin(work: (machine: SimMachine) => Promise<void>): void {
+    const machine = this.#dice.pick(this.#cluster.machines.filter(({ service }) => service));
+    if (machine === undefined) return;
+    const working = work(machine)
+      .catch((error: unknown) => {
+        if (!isOpen(error)) this.failure ??= error;
+      })
+      .finally(() => this.#underWay.delete(working));
+    this.#underWay.add(working);
+  }
+
+  #clientOf(machine: SimMachine): SimClient {
+    return new SimClient(machine, this.#scheduler);
+  }
+
+  #ask(machine: SimMachine): Promise<void> {
+    const dice = this.#dice;
+    const client = this.#clientOf(machine);
+    const kind = dice.weighted(WEIGHTS);
+    if (kind === 'compaction') return this.#compact(machine);
+    if (kind === 'unary') {
+      const op = this.#requests.next();
+      const invalid = invalidity(op);
+      if (invalid !== undefined)
+        return refused(callUnary(client, op), new EtcdError(invalid).message);
+      return this.#record(machine, op, false, callUnary(client, op));
+    }
+    const op = this.#requests.streamed();
+    const range = op.requestRange as RangeRequest;
+    const pauseMs = dice.chance(30) ? dice.below(LONGEST_STREAM_PAUSE_MS) : 0;
+    const answer = callStream(client, range, pauseMs, this.#scheduler);
+    if (!isStreamable(range)) return refused(answer, 'RangeStream does not support');
+    return this.#record(machine, op, true, answer);
+  }
+
+  async #record(
+    machine: SimMachine,
+    op: RequestOp,
+    isStreamed: boolean,
+    answer: Promise<ResponseOp>,
+  ): Promise<void> {
+    const store = machine.server?.store;
+    const call: KvCall = {
+      op,
+      isStreamed,
+      life: machine.life,
+      calledAtMs: this.#scheduler.nowMs,
+      returnedAtMs: Number.POSITIVE_INFINITY,
+      compactedBefore: store?.compactedRevision ?? 0,
+      compactedAfter: 0,
+    };
+    this.#calls.push(call);
+    try {
+      call.response = await answer;
+      const header = Object.assign(headerOf(call.response) ?? { revision: 0 }, {
+        clusterId: 0n,
+        memberId: 0n,
+        raftTerm: 0,
+      });
+      this.#known.revision = Math.max(this.#known.revision, header.revision);
+    } catch (error) {
+      if (isOpen(error) || !(error instanceof GrpcError)) throw error;
+      call.refusal = error.details;
+    }
+    call.returnedAtMs = this.#scheduler.nowMs;
+    call.compactedAfter = store?.compactedRevision ?? 0;
+  }
+
+  /** Close behind the newest revision, which reads in steps and lists from disk still need. */
+  async #compact(machine: SimMachine): Promise<void> {
+    const store = machine.server?.store;
+    const revision = this.#cluster.seenRevision - this.#dice.below(3);
+    if (store === undefined || revision < 1 || !this.#cluster.hasOneHistory) return;
+    const request = { revision, physical: this.#dice.chance(30) };
+    await this.#clientOf(machine)
+      .call(KV.methods.compact, request, TIMEOUT)
+      .catch((error: unknown) => {
+        if (!String(error).includes('has been compacted')) throw error;
+      });
+    assert.ok(store.compactedRevision >= revision, `revision ${revision} is not compacted`);
+  }
+
+  #renewLeases(): void {
+    const { leases } = this.#known;
+    const { nowMs } = this.#scheduler;
+    for (const [id, askedAtMs] of this.#leases) {
+      if (nowMs < askedAtMs + LEASE_USE_MS) continue;
+      this.#known.leases = this.#known.leases.filter((other) => other !== id);
+      // Requests that name it have returned or timed out by then.
+      if (nowMs > askedAtMs + LEASE_USE_MS + TIMEOUT.timeoutMs) this.#revoke(id);
+    }
+    if (leases.length >= LEASES || this.#leases.size >= 2 * LEASES) return;
+    this.#begin(async (machine) => {
+      const id = MISSING_LEASE + BigInt(++this.#grants);
+      this.#leases.set(id, nowMs);
+      const request = { id, ttl: LEASE_TTL_SECONDS };
+      await this.#clientOf(machine).call(Lease.methods.leaseGrant, request, TIMEOUT);
+      this.#known.leases.push(id);
+    });
+  }
+
+  #revoke(id: bigint): void {
+    this.#endedLeases.add(id);
+    this.#begin(async (machine) => {
+      await this.#clientOf(machine)
+        .call(Lease.methods.leaseRevoke, { id }, TIMEOUT)
+        .catch((error: GrpcError) => {
+          if (error.code !== GrpcCode.notFound) throw error;
+        });
+      this.#leases.delete(id);
+    });
+  }
+}
+
+const isOpen = (error: unknown): boolean =>
+  error instanceof GrpcError && OPEN_OUTCOMES.has(error.code);
+
+function isStreamable(range: RangeRequest): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = range;
+  if (minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0) return false;
+  return range.sortOrder === 0 || (range.sortOrder === 1 && range.sortTarget === 0);
+}
+
+async function refused(answer: Promise<unknown>, reason: string): Promise<void> {
+  const error = await answer.then(
+    () => new Error(`a request was not refused with "${reason}"`),
+    (failure: unknown) => failure,
+  );
+  if (!(error instanceof GrpcError && error.details.startsWith(reason))) throw error;
+}
