@@ -49,7 +49,7 @@ export async function restoreBackup(
   machine.start();
   const { kvs } = await answerOf(machine, scheduler);
   const found = kvs.map(({ key, value }) => `${key}=${value}`);
-  const wanted = [...records].map(([key, value]) => `${key}=${value}`).sort();
+  const wanted = [...records.keys()].sort().map((key) => `${key}=${records.get(key)}`);
   assert.deepEqual(found, wanted, 'what a backup gives after its restore');
   const client = new SimClient(machine, scheduler);
   await client.call(KV.methods.put, { key: Buffer.from('new'), value: Buffer.from('value') });
