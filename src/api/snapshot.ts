@@ -3,6 +3,7 @@ import { type Clock, nextTurn } from '../base/clock.js';
 import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
 import { formatBytes } from '../base/go/bytes.js';
 import { formatDuration } from '../base/go/duration.js';
+import { knob } from '../base/knob.js';
 import { Semaphore } from '../base/semaphore.js';
 import { Maintenance, SnapshotRequest, SnapshotResponse } from '../proto/generated/etcdserverpb.js';
 import { DatabaseSnapshot, type KvorumServer } from '../server/index.js';
@@ -15,7 +16,7 @@ import {
 import { toStreamError } from './rpc.js';
 
 /** Messages sent per turn of the event loop: 128 KiB to hash, encode and send. */
-const MESSAGES_PER_TURN = 4;
+const MESSAGES_PER_TURN = knob('snapshot.MESSAGES_PER_TURN', 4, [1]);
 /**
  * Limit of open snapshots. Each one reads all data before it sends the first byte, keeps files open, and
  * keeps deleted data on disk. With 300 of them the database could open no more files.
@@ -152,7 +153,7 @@ class SnapshotCall implements StreamReceiver {
     this.#messages++;
     if (!hasRoom) {
       await this.#waitForClient();
-    } else if (this.#messages % MESSAGES_PER_TURN === 0) {
+    } else if (this.#messages % MESSAGES_PER_TURN.value === 0) {
       await nextTurn(this.#dependencies.clock);
     }
     this.#closed.signal.throwIfAborted();

@@ -1,11 +1,12 @@
+import { knob } from '../base/knob.js';
 import type { Requester } from '../proto/internal-request.js';
 import type { AuthState } from './auth-state.js';
 import type { RequestAccess } from './request-access.js';
 
 /** Checking fewer keys than this takes a few microseconds, so the result is not kept. */
-const MIN_KEYS = 64;
+const MIN_KEYS = knob('renewal-access.MIN_KEYS', 64, [1]);
 /** Limits the memory. A store with more leases of so many keys checks some of them more often. */
-const MAX_KEPT = 10_000;
+const MAX_KEPT = knob('renewal-access.MAX_KEPT', 10_000, [1]);
 
 export interface RenewalAccessDependencies {
   readonly auth: AuthState;
@@ -36,7 +37,7 @@ export class RenewalAccess {
     const { auth, access, leases } = this.#dependencies;
     if (!auth.isEnabled) return;
     access.checkKnown(requester);
-    const isLong = (leases.get(id)?.keys.size ?? 0) >= MIN_KEYS;
+    const isLong = (leases.get(id)?.keys.size ?? 0) >= MIN_KEYS.value;
     if (!isLong || auth.isAdmin(requester)) {
       access.checkLease(requester, id);
       return;
@@ -46,7 +47,7 @@ export class RenewalAccess {
     const renewal = `${id}/${requester.userName}`;
     if (this.#allowed.has(renewal)) return;
     access.checkLease(requester, id);
-    if (this.#allowed.size >= MAX_KEPT) this.#allowed.clear();
+    if (this.#allowed.size >= MAX_KEPT.value) this.#allowed.clear();
     this.#allowed.add(renewal);
   }
 

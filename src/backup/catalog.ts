@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 import { BackupError } from './errors.js';
 import { type BackupFile, type Position, parseFileName } from './file-names.js';
 import {
@@ -14,9 +15,9 @@ import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Names that are examined in one turn of the event loop; this takes less than a millisecond. */
-const NAMES_PER_TURN = 500;
+const NAMES_PER_TURN = knob('catalog.NAMES_PER_TURN', 500, [2]);
 /** Segments that are listed before the rest of their directory is skipped. */
-const LISTED_SEGMENTS = 1000;
+const LISTED_SEGMENTS = knob('catalog.LISTED_SEGMENTS', 1000, [2]);
 
 /** The saved files of one timeline of a cluster. A restored cluster starts a new timeline. */
 export interface Timeline {
@@ -61,7 +62,7 @@ export async function* listParsed<File>(
   for await (const name of storage.list(directory, after)) {
     const file = parse(name);
     if (file !== undefined) yield file;
-    if (++count % NAMES_PER_TURN === 0) {
+    if (++count % NAMES_PER_TURN.value === 0) {
       await new Promise<void>((resolve) => clock.setImmediate(resolve));
     }
   }
@@ -82,7 +83,7 @@ export async function* listFullBackups(
     let segments = 0;
     for await (const file of files) {
       if (file.kind === 'full') yield file;
-      else if (++segments === LISTED_SEGMENTS) {
+      else if (++segments === LISTED_SEGMENTS.value) {
         // The name of the full backup, `snapshot-…`, comes after all segments of the directory.
         after = `${dirname(file.name)}/s`;
         break;

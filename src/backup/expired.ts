@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { nextTurn } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 import { listFullBackups, listParsed } from './catalog.js';
 import { type BackupFile, parseFileName } from './file-names.js';
 import { parseHashName } from './hash-record.js';
@@ -14,7 +15,7 @@ import {
 import type { BackupStorage } from './storage/storage.js';
 
 /** Files that are removed together. */
-const FILES_AT_ONCE = 500;
+const FILES_AT_ONCE = knob('expired.FILES_AT_ONCE', 500, [2]);
 
 export interface RetentionOptions {
   /** The longest time between two full backups of a cluster that is in use. */
@@ -72,14 +73,14 @@ export async function* expiredFiles(
       if (file.index > kept.index || file.name === kept.name || isHashOfKept) continue;
     }
     names.push(file.name);
-    if (names.length < FILES_AT_ONCE) continue;
+    if (names.length < FILES_AT_ONCE.value) continue;
     yield names;
     names = [];
   }
   if (names.length > 0) yield names;
   // Remove the lineage files last. Without them, the remaining files of their timelines would count
   // as the main lineage.
-  while (lineageFiles.length > 0) yield lineageFiles.splice(0, FILES_AT_ONCE);
+  while (lineageFiles.length > 0) yield lineageFiles.splice(0, FILES_AT_ONCE.value);
 }
 
 /** A full backup, and the one before it whose time is not later. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { errorText } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import type { Logger } from '../base/logger.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
@@ -13,7 +14,7 @@ import type { BackupStorage } from './storage/storage.js';
  * The size of the SHA-256 digest behind the database, as in the files of `etcdctl snapshot save`.
  */
 export const DIGEST_BYTES = 32;
-const WRITE_BYTES = 1 << 18;
+const WRITE_BYTES = knob('full-backup-writer.WRITE_BYTES', 1 << 18, [1]);
 /**
  * Speed limit for writing a full backup, so that disk, network and processor stay free for clients. 30 GB
  * take eight minutes.
@@ -23,7 +24,7 @@ const BYTES_PER_MS = 64_000;
  * A new full backup is saved when the segments are larger than the last one, but not before they reach
  * this size.
  */
-const MIN_SEGMENT_BYTES = 64 << 20;
+const MIN_SEGMENT_BYTES = knob('full-backup-writer.MIN_SEGMENT_BYTES', 64 << 20, [10_000]);
 const RETRY: BackOff = { firstMs: 2000, longestMs: 30_000 };
 /**
  * A storage that damages every full backup gets the next one after a pause, which doubles up to an hour.
@@ -122,7 +123,7 @@ export class FullBackupWriter {
     if (lastSegment === undefined || lastSegment.index <= full.index) return false;
     // If the full backup is from the future, the clock was wrong when it was saved.
     const isOld = Math.abs(clock.unixMs() - full.unixMs) >= this.#options.baseIntervalMs;
-    return isOld || segmentBytes > Math.max(full.sizeBytes, MIN_SEGMENT_BYTES);
+    return isOld || segmentBytes > Math.max(full.sizeBytes, MIN_SEGMENT_BYTES.value);
   }
 
   async #save(): Promise<void> {
@@ -204,7 +205,7 @@ export class FullBackupWriter {
       // The next block may overwrite this one.
       blocks.push(Buffer.from(block));
       waitingBytes += block.length;
-      if (waitingBytes < WRITE_BYTES) continue;
+      if (waitingBytes < WRITE_BYTES.value) continue;
       yield Buffer.concat(blocks, waitingBytes);
       writtenBytes += waitingBytes;
       blocks = [];

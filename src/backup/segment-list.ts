@@ -1,9 +1,10 @@
+import { knob } from '../base/knob.js';
 import { type BackupFile, namedFile } from './file-names.js';
 
 /** The numbers that are stored for each segment. */
 export const NUMBERS = 6;
 /** Segments whose numbers are stored together; this takes 768 kB. */
-const SEGMENTS_PER_BLOCK = 1 << 14;
+const SEGMENTS_PER_BLOCK = knob('segment-list.SEGMENTS_PER_BLOCK', 1 << 14, [2]);
 
 /** A segment whose name is assembled only when it is read. */
 class ListedSegment implements BackupFile {
@@ -54,8 +55,8 @@ export class SegmentList implements Iterable<BackupFile> {
 
   /** Adds a segment. That is fast if few others come after it, as in the order of their names. */
   add(segment: BackupFile): void {
-    if (this.#length % SEGMENTS_PER_BLOCK === 0) {
-      this.#blocks.push(new Float64Array(SEGMENTS_PER_BLOCK * NUMBERS));
+    if (this.#length % SEGMENTS_PER_BLOCK.value === 0) {
+      this.#blocks.push(new Float64Array(SEGMENTS_PER_BLOCK.value * NUMBERS));
     }
     let slot = this.#length++;
     for (; slot > 0; slot--) {
@@ -71,13 +72,13 @@ export class SegmentList implements Iterable<BackupFile> {
   }
 
   #segmentAt(slot: number): BackupFile {
-    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)] as Float64Array;
-    return new ListedSegment(this.#of, block, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
+    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK.value)] as Float64Array;
+    return new ListedSegment(this.#of, block, (slot % SEGMENTS_PER_BLOCK.value) * NUMBERS);
   }
 
   #put(slot: number, { directory, first, index, revision, unixMs, sizeBytes }: BackupFile): void {
-    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)];
+    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK.value)];
     const numbers = [directory, first, index, revision, unixMs, sizeBytes];
-    block?.set(numbers, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
+    block?.set(numbers, (slot % SEGMENTS_PER_BLOCK.value) * NUMBERS);
   }
 }

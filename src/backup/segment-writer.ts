@@ -1,3 +1,4 @@
+import { knob } from '../base/knob.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
 import { namedFile, type Position } from './file-names.js';
@@ -8,7 +9,7 @@ import { type BackupSource, entryAt } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Maximum size of a segment, unless one entry is larger. It is in memory while it is written. */
-const SEGMENT_BYTES = 4 << 20;
+const SEGMENT_BYTES = knob('segment-writer.SEGMENT_BYTES', 4 << 20, [500, 4000]);
 /** How long to wait for other members to save entries that this member does not have. */
 export const OTHERS_SAVE_MS = 15_000;
 
@@ -101,7 +102,7 @@ export class SegmentWriter {
     recorder.checkEarlier(saved);
     const first = saved.index + 1;
     const end = Math.min(applied.index, applyTimes.lastBeforeSetBack(first) ?? applied.index);
-    const entries = await source.entries(first, end, SEGMENT_BYTES);
+    const entries = await source.entries(first, end, SEGMENT_BYTES.value);
     const index = entries?.at(-1)?.index;
     if (entries === undefined || index === undefined) return this.#skip(first);
     const marks = applyTimes.upTo(index);

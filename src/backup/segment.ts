@@ -2,6 +2,7 @@ import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { constants, createGzip, gunzip } from 'node:zlib';
 import { errorText } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { DamageError } from './errors.js';
 import type { BackupFile, Position } from './file-names.js';
@@ -35,7 +36,7 @@ const HEAD_BYTES = 1 + 3 * 8;
  * would hold up all writes, and with much smaller blocks the backup of a busy member would fall
  * behind.
  */
-const BLOCK_BYTES = 256 << 10;
+const BLOCK_BYTES = knob('segment.BLOCK_BYTES', 256 << 10, [200]);
 
 const decompress = promisify<Buffer, Buffer>(gunzip);
 
@@ -52,7 +53,7 @@ export async function encodeSegment(
   of: Pick<BackupFile, 'cluster' | 'timeline'>,
 ): Promise<Buffer[]> {
   const content: Buffer[] = [];
-  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: BLOCK_BYTES });
+  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: BLOCK_BYTES.value });
   await pipeline(inBlocks(recordsOf(part, originOf(of))), gzip, async (compressed) => {
     for await (const block of compressed) content.push(block);
   });
@@ -92,7 +93,7 @@ function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
   for (const part of parts) {
     gathered.push(part);
     sizeBytes += part.length;
-    if (sizeBytes < BLOCK_BYTES) continue;
+    if (sizeBytes < BLOCK_BYTES.value) continue;
     yield Buffer.concat(gathered.splice(0));
     sizeBytes = 0;
   }

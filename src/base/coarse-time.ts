@@ -1,8 +1,9 @@
 import { BusyInterval } from './busy-interval.js';
 import type { Clock } from './clock.js';
+import { knob } from './knob.js';
 
 /** With fewer questions in a period, waking up for it costs more than reading the clock for each. */
-export const MIN_QUESTIONS = 200;
+export const MIN_QUESTIONS = knob('coarse-time.MIN_QUESTIONS', 200, [2]);
 
 /**
  * The current time with an error of some milliseconds, for callers that need it so often that reading the
@@ -26,7 +27,8 @@ export class CoarseTime {
     this.#questions++;
     if (this.#ticks.isAwake) return this.#nowMs;
     const nowMs = this.#clock.nowMs();
-    const isOver = this.#questions >= MIN_QUESTIONS || nowMs - this.#nowMs >= this.#precisionMs;
+    const isOver =
+      this.#questions >= MIN_QUESTIONS.value || nowMs - this.#nowMs >= this.#precisionMs;
     if (!isOver || !this.#tick()) return nowMs;
     this.#ticks.wake();
     return this.#nowMs;
@@ -34,7 +36,7 @@ export class CoarseTime {
 
   /** Begins a period; returns whether the last one was busy. */
   #tick(): boolean {
-    const wasBusy = this.#questions >= MIN_QUESTIONS;
+    const wasBusy = this.#questions >= MIN_QUESTIONS.value;
     this.#nowMs = this.#clock.nowMs();
     this.#questions = 0;
     return wasBusy;

@@ -1,11 +1,12 @@
 import type { Clock } from './clock.js';
+import { knob } from './knob.js';
 import { TokenBucket } from './token-bucket.js';
 
 /**
  * A burst of this length is never throttled: an API server that starts lists everything, and should
  * not wait.
  */
-const BURST_MS = 500;
+const BURST_MS = knob('fair-share.BURST_MS', 500, [0]);
 /** The share of the time that one kind of work may use in the long run before it is throttled. */
 const SHARE = 0.1;
 /**
@@ -44,14 +45,14 @@ export class FairShare {
     this.#clock = clock;
     this.#store = store;
     this.#countedAtMs = clock.nowMs();
-    this.#allowanceMs = new TokenBucket(BURST_MS, 1000 * SHARE, this.#countedAtMs);
+    this.#allowanceMs = new TokenBucket(BURST_MS.value, 1000 * SHARE, this.#countedAtMs);
     this.#revision = store.revision;
   }
 
   /** Whether the work has to pause, as of the last {@link count}. */
   get mustGiveWay(): boolean {
     return (
-      this.#allowanceMs.tokens < 0 && this.#countedAtMs - this.#writeSeenAtMs < WRITERS_EXPECTED_MS
+      this.#allowanceMs.tokens <= 0 && this.#countedAtMs - this.#writeSeenAtMs < WRITERS_EXPECTED_MS
     );
   }
 

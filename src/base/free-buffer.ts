@@ -1,5 +1,7 @@
+import { knob } from './knob.js';
+
 /** A shorter buffer is not worth the call. */
-const MIN_FREED_BYTES = 2048;
+const MIN_FREED_BYTES = knob('free-buffer.MIN_FREED_BYTES', 2048, [32]);
 /** If a buffer leaves more of its underlying memory unused, other buffers may share that memory. */
 const MAX_HEADER_BYTES = 16;
 
@@ -9,7 +11,7 @@ const MAX_HEADER_BYTES = 16;
  * V8 answers each 64 MiB of dead buffers with a full collection. This saves a long list a tenth of its CPU time.
  */
 export function freeBuffer(bytes: Buffer): void {
-  if (bytes.length < MIN_FREED_BYTES) return;
+  if (bytes.length < MIN_FREED_BYTES.value) return;
   const memory: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer;
   if (memory.byteLength - bytes.length <= MAX_HEADER_BYTES) memory.transfer?.(0);
 }
@@ -19,7 +21,7 @@ export function freeBuffer(bytes: Buffer): void {
  * first list from disk. At the start there is none to lose.
  */
 export function prepareToFreeBuffers(): void {
-  freeBuffer(Buffer.allocUnsafeSlow(MIN_FREED_BYTES));
+  freeBuffer(Buffer.allocUnsafeSlow(MIN_FREED_BYTES.value));
 }
 
 /** A copy that may be freed. One by `Buffer.from` may lie in Node's pool. */

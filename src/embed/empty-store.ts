@@ -1,4 +1,5 @@
 import { EtcdError, type EtcdErrorName } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import {
   AlarmRequest,
   AuthDisableRequest,
@@ -18,7 +19,7 @@ export type EmptiedMember = Pick<
 >;
 
 /** Leases revoked at a time. */
-const LEASES_AT_ONCE = 1000;
+const LEASES_AT_ONCE = knob('empty-store.LEASES_AT_ONCE', 1000, [2]);
 /** The range of all keys. */
 const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
 const DISARM = 2;
@@ -42,9 +43,9 @@ export async function emptyStore(member: EmptiedMember): Promise<void> {
     await ask(RequestKind.authRoleDelete, body);
   }
   const leases = lessor.idsByExpiry();
-  for (let first = 0; first < leases.length; first += LEASES_AT_ONCE) {
+  for (let first = 0; first < leases.length; first += LEASES_AT_ONCE.value) {
     const bodies = leases
-      .slice(first, first + LEASES_AT_ONCE)
+      .slice(first, first + LEASES_AT_ONCE.value)
       .map((id) => LeaseRevokeRequest.encode({ id }));
     await Promise.all(bodies.map((body) => ask(RequestKind.leaseRevoke, body)));
   }

@@ -5,7 +5,7 @@ import { Bucket } from '../storage/backend/index.js';
 import { RECORD_COST_BYTES } from './checkpoint/checkpointer.js';
 import { CheckpointLoader } from './checkpoint/load.js';
 import { CorruptStoreError } from './errors.js';
-import { ROWS_PER_CHUNK } from './key-index/key-rows.js';
+import { rowsPerChunk } from './key-index/key-rows.js';
 import type { KeySpace } from './key-space.js';
 import { emptyMeta, readMetaInto } from './record.js';
 import { RevisionGaps } from './revision-gaps.js';
@@ -174,7 +174,7 @@ async function attachLeases(
 ): Promise<void> {
   const { rows } = space.tree;
   let attached = 0;
-  for (let first = 0; first < rows.length; first += ROWS_PER_CHUNK) {
+  for (let first = 0; first < rows.length; first += rowsPerChunk()) {
     for (const [index, lease] of rows.chunkOf(first).leases?.entries() ?? []) {
       if (lease === 0n) continue;
       leases.attach(lease, rows.keyOf(first + index));

@@ -164,7 +164,7 @@ export class Transaction implements WriteTransaction {
     this.endSingleDeletions();
     const range = keyRange(start, end);
     // The walk ends after the leaf in which it reaches the limit.
-    const most = Math.min(countLive(this.space, range), limit + NODE_CAPACITY);
+    const most = Math.min(countLive(this.space, range), limit + NODE_CAPACITY.value);
     const run =
       most >= MIN_RUN_KEYS.value ? new DeletionRun(this.base + 1, this.changes, most) : undefined;
     const next = this.deleteFromLeaves(range, limit, run);

@@ -1,7 +1,8 @@
+import { knob } from '../base/knob.js';
 import { FrameTooLargeError } from './errors.js';
 
 /** For frames up to this size, memory for the whole frame is allocated as soon as its length is known. */
-const EAGER_BYTES = 4 * 1024 * 1024;
+const EAGER_BYTES = knob('frame-buffer.EAGER_BYTES', 4 * 1024 * 1024, [16]);
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -46,7 +47,7 @@ export class FrameBuffer {
 
   #grow(additionalBytes: number): void {
     const total = this.sizeBytes + additionalBytes;
-    const capacity = Math.min(this.#wantedBytes, Math.max(2 * total, EAGER_BYTES));
+    const capacity = Math.min(this.#wantedBytes, Math.max(2 * total, EAGER_BYTES.value));
     const larger = Buffer.allocUnsafeSlow(Math.max(total, capacity));
     this.#bytes.copy(larger, 0, this.#start, this.#end);
     this.#end -= this.#start;

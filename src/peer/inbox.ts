@@ -1,8 +1,9 @@
+import { knob } from '../base/knob.js';
 import type { Scope } from '../base/scope.js';
 import { type Message, MessageType } from '../raft/index.js';
 
 /** At most this many messages are passed on together. */
-const MAX_BATCH_LENGTH = 4096;
+const MAX_BATCH_LENGTH = knob('inbox.MAX_BATCH_LENGTH', 4096, [1, 3]);
 
 export interface InboxDependencies {
   readonly scope: Scope;
@@ -25,7 +26,7 @@ export class Inbox {
 
   add(message: Message): void {
     this.#messages.push(message);
-    if (this.#messages.length >= MAX_BATCH_LENGTH) {
+    if (this.#messages.length >= MAX_BATCH_LENGTH.value) {
       this.#deliver();
     } else if (!this.#isScheduled) {
       this.#isScheduled = true;

@@ -1,4 +1,5 @@
 import { errorText } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
 import { introduction } from './headers.js';
@@ -9,11 +10,11 @@ import { checkPostAnswer, isRemovedResponse } from './post.js';
 import type { RequestScope } from './request-scope.js';
 
 /** Number of concurrent POST requests to one member. */
-const CONCURRENT_POSTS = 4;
+const CONCURRENT_POSTS = knob('pipeline.CONCURRENT_POSTS', 4, [2]);
 /** 32 kbit/s. A slower request counts as lost: one connection can die while its member is heard on others. */
 const SLOWEST_BYTES_PER_MS = 4;
 /** Smaller appends are repeated: a copy costs little, and overtakes one whose connection hangs. */
-const LARGE_APPEND_BYTES = 16 * 1024;
+const LARGE_APPEND_BYTES = knob('pipeline.LARGE_APPEND_BYTES', 16 * 1024, [100]);
 
 export interface PipelineDependencies {
   readonly context: PeerContext;
@@ -48,7 +49,7 @@ export class Pipeline {
   enqueue(message: Message): boolean {
     if (this.#scope.isClosed) return false;
     if (this.#isUnderWay(message)) return true;
-    if (this.#activeCount < CONCURRENT_POSTS) {
+    if (this.#activeCount < CONCURRENT_POSTS.value) {
       this.#activeCount++;
       void this.#work(message);
       return true;
@@ -130,4 +131,4 @@ export class Pipeline {
 }
 
 const isLarge = ({ entries }: Message): boolean =>
-  entries.reduce((sum, { data }) => sum + data.length, 0) >= LARGE_APPEND_BYTES;
+  entries.reduce((sum, { data }) => sum + data.length, 0) >= LARGE_APPEND_BYTES.value;

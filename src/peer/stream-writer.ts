@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
+import { knob } from '../base/knob.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import { AppendStreamEncoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
@@ -9,7 +10,7 @@ import type { PeerStatus } from './peer-status.js';
 import { type StreamEncoder, StreamKind } from './stream-codec.js';
 
 /** Frames are combined to about this size before they are written. */
-const WRITE_BYTES = 256 * 1024;
+const WRITE_BYTES = knob('stream-writer.WRITE_BYTES', 256 * 1024, [1, 200]);
 
 const CR = 0x0d;
 const LF = 0x0a;
@@ -133,7 +134,7 @@ export class StreamWriter {
     ) {
       const frames: Buffer[] = [];
       let sizeBytes = 0;
-      while (count < queue.length && sizeBytes < WRITE_BYTES) {
+      while (count < queue.length && sizeBytes < WRITE_BYTES.value) {
         const frame = this.#encoder.encode(queue[count++] as Message);
         frames.push(frame);
         sizeBytes += frame.length;

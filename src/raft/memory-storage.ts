@@ -1,3 +1,4 @@
+import { knob } from '../base/knob.js';
 import { fittingCount } from './entry-size.js';
 import { CompactedError, RaftInvariantError, SnapshotOutOfDateError } from './errors.js';
 import type { EvictedEntries, InitialState, Storage } from './storage.js';
@@ -16,7 +17,7 @@ import {
 const COMPACTED: Entry = { type: EntryType.normal, term: 0, index: 0, data: EMPTY_BYTES };
 
 /** Minimum number of compacted entries in the array before it is trimmed. */
-const MIN_TRIM = 256;
+const MIN_TRIM = knob('memory-storage.MIN_TRIM', 256, [1]);
 
 /**
  * The log since the last compaction, in memory. Compacted entries remain at the front of the array until they
@@ -147,7 +148,7 @@ export class MemoryStorage implements Storage {
     this.#head = head;
     this.#offset = index;
     this.#offsetTerm = term;
-    if (head >= MIN_TRIM && 2 * head >= this.#entries.length) {
+    if (head >= MIN_TRIM.value && 2 * head >= this.#entries.length) {
       this.#entries = this.#entries.slice(head);
       this.#head = 0;
     }

@@ -1,3 +1,4 @@
+import { knob } from '../base/knob.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
 import { NO_LIMIT } from './entry-size.js';
@@ -94,13 +95,17 @@ export type ResolvedOptions = {
   readonly [Name in keyof RaftOptions]-?: Exclude<RaftOptions[Name], undefined>;
 };
 
-const DEFAULT_MESSAGE_SIZE_BYTES = 1024 * 1024;
-const DEFAULT_INFLIGHT_MESSAGES = 512;
+export const DEFAULT_MESSAGE_SIZE_BYTES = knob(
+  'options.DEFAULT_MESSAGE_SIZE_BYTES',
+  1024 * 1024,
+  [200, 1000, 4000],
+);
+const DEFAULT_INFLIGHT_MESSAGES = knob('options.DEFAULT_INFLIGHT_MESSAGES', 512, [2, 8]);
 const DEFAULT_PENDING_READS = 65_536;
 
 /** Fills in the defaults. Throws {@link RaftConfigError} if options contradict each other. */
 export function resolveOptions(options: RaftOptions): ResolvedOptions {
-  const maxMessageSizeBytes = options.maxMessageSizeBytes ?? DEFAULT_MESSAGE_SIZE_BYTES;
+  const maxMessageSizeBytes = options.maxMessageSizeBytes ?? DEFAULT_MESSAGE_SIZE_BYTES.value;
   const resolved: ResolvedOptions = {
     id: options.id,
     electionTicks: options.electionTicks,
@@ -110,7 +115,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     maxMessageSizeBytes,
     maxCommittedSizeBytes: options.maxCommittedSizeBytes ?? Math.max(maxMessageSizeBytes, 1),
     maxUncommittedSizeBytes: options.maxUncommittedSizeBytes ?? NO_LIMIT,
-    maxInflightMessages: options.maxInflightMessages ?? DEFAULT_INFLIGHT_MESSAGES,
+    maxInflightMessages: options.maxInflightMessages ?? DEFAULT_INFLIGHT_MESSAGES.value,
     maxInflightBytes: options.maxInflightBytes ?? NO_LIMIT,
     maxPendingReads: options.maxPendingReads ?? DEFAULT_PENDING_READS,
     checkQuorum: options.checkQuorum ?? false,

@@ -1,7 +1,13 @@
+import { knob, relate } from '../base/knob.js';
 import type { Logger } from '../base/logger.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
 import type { Random } from '../base/random.js';
-import { type ConfState, type MemoryStorage, RawNode } from '../raft/index.js';
+import {
+  type ConfState,
+  DEFAULT_MESSAGE_SIZE_BYTES,
+  type MemoryStorage,
+  RawNode,
+} from '../raft/index.js';
 import { type Backend, Bucket } from '../storage/backend/index.js';
 import type { RaftLog } from './member-data.js';
 import type { ServerOptions } from './options.js';
@@ -12,9 +18,21 @@ import { CONF_STATE_KEY, confStateJson, parseConfState } from './state/conf-stat
  * Limit of bytes in the leader's log that are not applied yet. Together with one more batch, they stay below
  * the queue limit of the write-ahead log (128 MiB). Further requests wait in Proposals.
  */
-export const MAX_UNCOMMITTED_BYTES = 48 * 1024 * 1024;
+export const MAX_UNCOMMITTED_BYTES = knob(
+  'raft-node.MAX_UNCOMMITTED_BYTES',
+  48 * 1024 * 1024,
+  [200, 1000, 4000],
+);
 /** Limit of entries in flight to one follower. With a slow follower, they wait in the leader's memory. */
-export const MAX_INFLIGHT_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
+export const MAX_INFLIGHT_BYTES = knob(
+  'raft-node.MAX_INFLIGHT_BYTES',
+  memoryLimitBytes(32 * 1024 * 1024, 1 / 32),
+  [1000, 4000],
+);
+relate(
+  'a message fits into the window',
+  () => DEFAULT_MESSAGE_SIZE_BYTES.value <= MAX_INFLIGHT_BYTES.value,
+);
 
 /** The Raft data stored in the backend. */
 export interface AppliedPosition {
@@ -48,9 +66,9 @@ export function createRaftNode(
       followerCommits: options.followerCommits ?? true,
       stampsProposals: options.stampsProposals ?? true,
       appliesAhead: options.appliesAhead ?? true,
-      maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES,
+      maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES.value,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES.value,
-      maxInflightBytes: MAX_INFLIGHT_BYTES,
+      maxInflightBytes: MAX_INFLIGHT_BYTES.value,
     },
     {
       storage: log.storage,

@@ -12,6 +12,7 @@ import {
   type SourceFile,
 } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 import { DATABASE, layoutOf } from '../base/layout.js';
 import { shellLine } from '../base/shell-line.js';
 import { formatId } from '../membership/index.js';
@@ -33,7 +34,7 @@ import { readSavedCluster } from './saved-cluster.js';
 
 /** If the file is gone or unreadable, only this suffix distinguishes a snapshot from a backup. */
 const SNAPSHOT_SUFFIX = /\.db(?:\.gz)?$/;
-const READ_BYTES = 1 << 20;
+const READ_BYTES = knob('initial-snapshot.READ_BYTES', 1 << 20, [5000]);
 
 type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir'>;
 
@@ -226,11 +227,11 @@ async function checkSnapshot(path: string, disk: Disk): Promise<Pick<SnapshotFil
 
 async function originOf(path: string, disk: Disk): Promise<string> {
   const hash = createHash('sha256');
-  const block = Buffer.allocUnsafe(READ_BYTES);
+  const block = Buffer.allocUnsafe(READ_BYTES.value);
   const file = await disk.open(path, 'read');
   try {
     for (let position = 0, count = 1; count > 0; position += count) {
-      count = await file.read(block, 0, READ_BYTES, position);
+      count = await file.read(block, 0, READ_BYTES.value, position);
       hash.update(block.subarray(0, count));
     }
   } finally {

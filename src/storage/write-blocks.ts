@@ -1,13 +1,14 @@
 import { dirname } from 'node:path';
+import { knob } from '../base/knob.js';
 import { type Disk, type DiskFile, promised } from './disk.js';
 import { withRoom } from './with-room.js';
 
 /** Small blocks are combined to this size, in one reused buffer. */
-const WRITE_BYTES = 1 << 20;
+const WRITE_BYTES = knob('write-blocks.WRITE_BYTES', 1 << 20, [1]);
 /**
  * The file is synced after this many bytes. Syncing more at once would block other writers on the same disk.
  */
-const SYNC_BYTES = 8 << 20;
+const SYNC_BYTES = knob('write-blocks.SYNC_BYTES', 8 << 20, [20_000]);
 
 /**
  * Writes blocks to a file, one after the other from its start. The data is durable when the promise resolves.
@@ -31,9 +32,9 @@ export async function writeBlocks(
   for await (const block of content) {
     buffer = withRoom(buffer, waitingBytes + block.length, waitingBytes);
     waitingBytes += block.copy(buffer, waitingBytes);
-    if (waitingBytes < WRITE_BYTES) continue;
+    if (waitingBytes < WRITE_BYTES.value) continue;
     await flush();
-    if (position - syncedBytes < SYNC_BYTES) continue;
+    if (position - syncedBytes < SYNC_BYTES.value) continue;
     await promised((done) => file.sync(done));
     syncedBytes = position;
   }

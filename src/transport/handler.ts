@@ -1,4 +1,5 @@
 import type { RpcError } from '../base/errors.js';
+import { knob } from '../base/knob.js';
 
 /**
  * The interface between src/api and the transports: encoded requests in, encoded responses out. Handlers do
@@ -66,7 +67,7 @@ export type Message = Buffer | MessageSource;
 export const supplyOf = (message: Message): Supply | undefined => (message as MessageSource).supply;
 
 /** So much of a message with a supply is copied at a time. */
-const SUPPLIED_PART_BYTES = 256 * 1024;
+const SUPPLIED_PART_BYTES = knob('handler.SUPPLIED_PART_BYTES', 256 * 1024, [30, 1000]);
 
 /** The next `count` bytes of a source in one buffer, also if it has a supply. */
 export async function fetchBytes(source: MessageSource, count = source.length): Promise<Buffer> {
@@ -74,7 +75,7 @@ export async function fetchBytes(source: MessageSource, count = source.length): 
   source.supply?.retain();
   try {
     for (let at = 0; at < count; ) {
-      const size = Math.min(count - at, SUPPLIED_PART_BYTES);
+      const size = Math.min(count - at, SUPPLIED_PART_BYTES.value);
       const waiting = source.supply?.prepare(size);
       if (waiting !== undefined) await waiting;
       else {

@@ -27,7 +27,7 @@ test('a regular task runs while there is something to do', () => {
   assert.equal(runs, 4);
 });
 
-for (const questions of [1, MIN_QUESTIONS - 1, 2 * MIN_QUESTIONS]) {
+for (const questions of [1, MIN_QUESTIONS.value - 1, 2 * MIN_QUESTIONS.value]) {
   test(`coarse time is late by its precision at most, also after a rest: ${questions} at once`, () => {
     const clock = new ManualClock();
     const time = new CoarseTime(clock.scope, 25);
@@ -53,7 +53,7 @@ test('coarse time has a timer only while it is asked often', () => {
     assert.equal(time.nowMs(), clock.nowMs());
     assert.equal(clock.timerCount, 0);
   }
-  for (let count = 0; count < MIN_QUESTIONS; count++) time.nowMs();
+  for (let count = 0; count < MIN_QUESTIONS.value; count++) time.nowMs();
   assert.equal(clock.timerCount, 1);
   clock.advance(50);
   assert.equal(clock.timerCount, 0);

@@ -29,7 +29,7 @@ function checkBelow(
   high: string | undefined,
   leaves: LeafNode[],
 ): number {
-  assert.ok(node.length <= NODE_CAPACITY, 'no node is too full');
+  assert.ok(node.length <= NODE_CAPACITY.value, 'no node is too full');
   if (node instanceof LeafNode) {
     leaves.push(node);
     assert.deepEqual(

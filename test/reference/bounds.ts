@@ -109,7 +109,7 @@ const databaseBounds = (small: Small): Bound[] => [
   ],
   [
     'the list of deleted revisions',
-    `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES)}. A compaction can exceed that by what it takes from the index`,
+    `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES.value)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES.value)}. A compaction can exceed that by what it takes from the index`,
     `\`SpaceReclaimer\`; a start at ${oldLayouts.LONG_LIST_FACTOR} times the limit`,
     'reserve; the excess is memory',
   ],
@@ -133,7 +133,7 @@ const databaseBounds = (small: Small): Bound[] => [
   ],
   [
     'memtables and logs',
-    `two of ${size(openStore.MEMTABLE_BYTES)} and two of ${size(openStore.METADATA_MEMORY_BYTES)}. A larger entry is written in parts of ${size(revisionBatch.PART_BYTES)}`,
+    `two of ${size(openStore.MEMTABLE_BYTES.value)} and two of ${size(openStore.METADATA_MEMORY_BYTES.value)}. A larger entry is written in parts of ${size(revisionBatch.PART_BYTES.value)}`,
     'LevelDB, `RevisionBatch`',
     'reserve, headroom',
   ],
@@ -145,7 +145,7 @@ const databaseBounds = (small: Small): Bound[] => [
   ],
   [
     'each manifest and `LOG`',
-    `${size(levelDatabase.DEFAULT_MANIFEST_GROWTH_BYTES)} of growth, and about five times that`,
+    `${size(levelDatabase.DEFAULT_MANIFEST_GROWTH_BYTES.value)} of growth, and about five times that`,
     `\`OpenStore\` reopens that LevelDB; new views wait ${time(views.VIEW_WAIT_MS.first)} to ${time(views.VIEW_WAIT_MS.max)} for open ones. A start shortens a manifest that is ${size(oldLayouts.LONG_MANIFEST_BYTES)} longer than its tables need`,
     'headroom',
   ],
@@ -167,13 +167,13 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL since the last truncation, which a start reads',
-    `${count(flag('snapshot-count'))} applied entries (\`--snapshot-count\`) or ${size(truncator.MAX_BYTES_BETWEEN_TRUNCATIONS)}, at most ${share(small.truncator.MAX_BYTES_BETWEEN_TRUNCATIONS)}`,
+    `${count(flag('snapshot-count'))} applied entries (\`--snapshot-count\`) or ${size(truncator.MAX_BYTES_BETWEEN_TRUNCATIONS.value)}, at most ${share(small.truncator.MAX_BYTES_BETWEEN_TRUNCATIONS.value)}`,
     '`LogTruncator`',
     'headroom',
   ],
   [
     'WAL for a lagging member',
-    `${Math.floor(truncator.MAX_CATCHUP_BYTES / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS)}`,
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES.value / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS)}`,
     '`LogTruncator`',
     'headroom',
   ],
@@ -191,25 +191,25 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'entries that are not applied, in memory and at a start',
-    `${share(small.gate.MAX_UNAPPLIED_BYTES)}, at most ${size(gate.MAX_UNAPPLIED_BYTES)}, and one append more. Uncommitted ones of earlier terms may exceed that. On a leader ${size(raftNode.MAX_UNCOMMITTED_BYTES)} uncommitted`,
+    `${share(small.gate.MAX_UNAPPLIED_BYTES.value)}, at most ${size(gate.MAX_UNAPPLIED_BYTES.value)}, and one append more. Uncommitted ones of earlier terms may exceed that. On a leader ${size(raftNode.MAX_UNCOMMITTED_BYTES.value)} uncommitted`,
     '`AppendGate`, Raft',
     'reserve',
   ],
   [
     'entries in flight to a follower, at the leader',
-    `${size(raftNode.MAX_INFLIGHT_BYTES)}, at most ${share(small.raftNode.MAX_INFLIGHT_BYTES)}`,
+    `${size(raftNode.MAX_INFLIGHT_BYTES.value)}, at most ${share(small.raftNode.MAX_INFLIGHT_BYTES.value)}`,
     'Raft',
     'reserve',
   ],
   [
     'appends that wait for memory or disk space',
-    `${size(gate.MAX_WAITING_APPEND_BYTES)} and one append; the rest stays in the socket or is dropped`,
+    `${size(gate.MAX_WAITING_APPEND_BYTES.value)} and one append; the rest stays in the socket or is dropped`,
     '`AppendGate`',
     'reserve',
   ],
   [
     'applied entries in memory',
-    `${size(2 * truncator.MEMORY_BYTES)}, and ${diskLog.MAX_PIECES} pieces of ${size(diskLog.PIECE_BYTES)} read back from the WAL`,
+    `${size(2 * truncator.MEMORY_BYTES.value)}, and ${diskLog.MAX_PIECES.value} pieces of ${size(diskLog.PIECE_BYTES.value)} read back from the WAL`,
     '`LogTruncator`, `DiskLog`',
     'reserve',
   ],
@@ -256,7 +256,7 @@ const indexBounds = (small: Small): Bound[] => [
   ],
   [
     'waiting compactions',
-    `${compactor.MAX_WAITING_JOBS}; later ones are merged into the last`,
+    `${compactor.MAX_WAITING_JOBS.value}; later ones are merged into the last`,
     '`Compactor`',
     'reserve',
   ],
@@ -308,7 +308,7 @@ const readerBounds = (small: Small): Bound[] => [
   ],
   [
     'tables kept for other members',
-    `${outgoing.MAX_CONCURRENT} states for snapshots, each until ${time(snapshotIdleTimeoutMs)} without progress, or about ${minutes(sender.MAX_PIECE_WAIT_MS)} minutes if its receiver still answers; one for a repair, until ${time(donor.IDLE_MS)} of silence`,
+    `${outgoing.MAX_CONCURRENT.value} states for snapshots, each until ${time(snapshotIdleTimeoutMs)} without progress, or about ${minutes(sender.MAX_PIECE_WAIT_MS)} minutes if its receiver still answers; one for a repair, until ${time(donor.IDLE_MS)} of silence`,
     '`OutgoingSnapshots`, `StateDonor`',
     'headroom',
   ],

@@ -281,7 +281,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['learners, `--max-learners`', count(flag('max-learners')), 'refused'],
     ['`--election-timeout`', time(validate.MAXIMUM_ELECTION_MS), 'no start'],
     ['changes of members that wait', count(membershipChanges.MAX_WAITING), '`too many requests`'],
-    ['snapshots sent to members at a time', count(outgoingSnapshots.MAX_CONCURRENT), 'others wait'],
+    [
+      'snapshots sent to members at a time',
+      count(outgoingSnapshots.MAX_CONCURRENT.value),
+      'others wait',
+    ],
     ['`snapshot save` at a time', count(snapshot.MAX_OPEN), 'others wait'],
     ['those that wait', count(snapshot.MAX_WAITING), '`too many requests`'],
     [

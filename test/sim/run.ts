@@ -95,5 +95,7 @@ export async function reduce(plan: Plan, first: Outcome): Promise<Outcome> {
   };
   for (const part of first.parts) await failsWithout([part]);
   await leaveOut(Object.keys(limits));
+  // A relation may have held on to some.
+  await leaveOut(Object.keys(shortest.simulation.scenario.limits ?? {}));
   return shortest;
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Dice } from '../support/dice.js';
+import { preloading } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { daysOf, format, HEAD, type Row, risesOf } from './curves.js';
 import {
@@ -18,6 +19,20 @@ import { Model } from './model.js';
 import { Operations } from './operations.js';
 import { type Shape, Shapes } from './shapes.js';
 import { Supervisor } from './supervisor.js';
+
+/**
+ * The smallest memtables that LevelDB accepts age it faster. No variable changes a limit of the programs, so they are
+ * set where its binding is loaded. Beside a preload, the programs leave the size of the thread pool alone.
+ */
+const SMALL_MEMTABLES = {
+  UV_THREADPOOL_SIZE: '12',
+  ...preloading(`const { dlopen } = process;
+    process.dlopen = (module, ...rest) => {
+      dlopen(module, ...rest);
+      const open = module.exports.db_open;
+      if (open) module.exports.db_open = (db, path, options) => open(db, path, { ...options, writeBufferSize: 64 << 10 });
+    };`),
+};
 
 export interface SoakOptions {
   readonly directory: string;
@@ -59,7 +74,7 @@ export class Soak {
       volumeBytes: volumeBytes(liveBytes),
       maxWals: MAX_WALS,
       storeLimitBytes: peakStoreBytes(liveBytes),
-      environment: { KVORUM_SMALL_TABLES: '1' },
+      environment: SMALL_MEMTABLES,
     });
     const [model, dice] = [this.#model, new Dice(seed)];
     // With dice of their own, kills leave the order of the shapes as it is.

@@ -52,7 +52,7 @@ export function useLimits(limits: Limits): () => void {
  * Makes about `percent` of the knobs small, beside those that are `given`. Each has dice of its own, so a new knob
  * leaves the others as they were.
  */
-export function drawLimits(seed: number, percent: number, given: Limits = {}): Limits {
+export function drawLimits(seed: number | string, percent: number, given: Limits = {}): Limits {
   let limits = given;
   let wanted = KNOBS.flatMap(({ name, small }) => {
     const dice = new Dice(`${seed} ${name}`);

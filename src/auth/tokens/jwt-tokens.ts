@@ -1,12 +1,13 @@
 import type { Clock } from '../../base/clock.js';
 import { GrpcCode, RpcError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Requester } from '../../proto/internal-request.js';
 import type { AuthState } from '../auth-state.js';
 import type { JwtSigning } from './jwt-signing.js';
 import type { Login, Tokens } from './tokens.js';
 
 /** Limit of cached tokens with a valid signature. Verifying one takes as long as several reads. */
-const MAX_VERIFIED = 10_000;
+const MAX_VERIFIED = knob('jwt-tokens.MAX_VERIFIED', 10_000, [1]);
 /** Limit of users whose older tokens are refused. Beyond that, the oldest changes are forgotten. */
 const MAX_CHANGED = 10_000;
 /** Real tokens have a few hundred bytes; longer ones than this are refused unread. */
@@ -103,7 +104,8 @@ export class JwtTokens implements Tokens {
     const verified = readClaims(decodeSegment(claims));
     if (verified === undefined) return undefined;
     const [oldest] = this.#verified.keys();
-    if (oldest !== undefined && this.#verified.size >= MAX_VERIFIED) this.#verified.delete(oldest);
+    if (oldest !== undefined && this.#verified.size >= MAX_VERIFIED.value)
+      this.#verified.delete(oldest);
     this.#verified.set(token, verified);
     return verified;
   }

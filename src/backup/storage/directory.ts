@@ -1,4 +1,5 @@
 import { dirname, join } from 'node:path';
+import { knob } from '../../base/knob.js';
 import { type Disk, type DiskFile, hasCode } from '../../storage/disk.js';
 import { whileRoom } from '../../storage/free-bytes.js';
 import { makeDurableDirectory } from '../../storage/make-directory.js';
@@ -15,7 +16,7 @@ const NAME_PARTS = 4;
 const PART_SUFFIX = '.part';
 /** A new file system has this directory, and only root may read it. */
 const LOST_AND_FOUND = 'lost+found';
-const READ_BYTES = 1 << 20;
+const READ_BYTES = knob('directory.READ_BYTES', 1 << 20, [1000]);
 
 /** A backup in a directory, for example on a network file system. */
 export class DirectoryStorage implements BackupStorage {
@@ -81,8 +82,8 @@ export class DirectoryStorage implements BackupStorage {
     });
     try {
       for (let position = 0; ; ) {
-        const block = Buffer.allocUnsafe(READ_BYTES);
-        const count = await file.read(block, 0, READ_BYTES, position);
+        const block = Buffer.allocUnsafe(READ_BYTES.value);
+        const count = await file.read(block, 0, READ_BYTES.value, position);
         if (count === 0) return;
         yield block.subarray(0, count);
         position += count;

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { MessageType } from '../../proto/json/message-type.js';
 import { JsonPrinter } from '../../proto/json/proto-to-json.js';
@@ -15,7 +16,7 @@ import type { Exchange } from './exchange.js';
 import { MessageFields } from './message-fields.js';
 
 /** Characters per write: half a millisecond of work. */
-const PART_LENGTH = 256 * 1024;
+const PART_LENGTH = knob('json-sender.PART_LENGTH', 256 * 1024, [100]);
 /**
  * Characters converted per turn of the event loop, for all responses together: about a millisecond of work.
  */
@@ -59,7 +60,12 @@ class OutgoingMessage {
     return outgoing;
   }
 
-  constructor(type: MessageType, message: Message, isLine: boolean, partLength = PART_LENGTH) {
+  constructor(
+    type: MessageType,
+    message: Message,
+    isLine: boolean,
+    partLength = PART_LENGTH.value,
+  ) {
     this.#partLength = partLength;
     this.heldBytes = heldBytesOf(message);
     this.supply = supplyOf(message);

@@ -1,8 +1,9 @@
+import { knob } from '../../base/knob.js';
 import type { MessageType } from '../../proto/json/message-type.js';
 import { type Message, type MessageSource, supplyOf } from '../../transport/index.js';
 
 /** Fields are read in batches of up to this size, so that a long list is never in memory as a whole. */
-const BATCH_BYTES = 64 * 1024;
+const BATCH_BYTES = knob('message-fields.BATCH_BYTES', 64 * 1024, [100]);
 /** A field's tag and its length or number. */
 const MAX_HEAD_BYTES = 15;
 const MORE = 0x80;
@@ -33,7 +34,7 @@ export class MessageFields {
 
   /** What {@link next} has to wait for, as in `Supply.prepare`. */
   prepare(): Promise<void> | undefined {
-    return supplyOf(this.#message)?.prepare(2 * BATCH_BYTES + MAX_HEAD_BYTES);
+    return supplyOf(this.#message)?.prepare(2 * BATCH_BYTES.value + MAX_HEAD_BYTES);
   }
 
   next(): Buffer {
@@ -42,9 +43,9 @@ export class MessageFields {
       this.#leftBytes = 0;
       return message;
     }
-    this.#batch = Buffer.allocUnsafe(Math.min(BATCH_BYTES, this.#leftBytes));
+    this.#batch = Buffer.allocUnsafe(Math.min(BATCH_BYTES.value, this.#leftBytes));
     this.#end = 0;
-    while (this.#leftBytes > 0 && this.#end < BATCH_BYTES) this.#field(message);
+    while (this.#leftBytes > 0 && this.#end < BATCH_BYTES.value) this.#field(message);
     return this.#batch.subarray(0, this.#end);
   }
 
@@ -53,7 +54,7 @@ export class MessageFields {
     const value = this.#varint(source);
     if ((tag & WIRE_TYPE) === WIRE_BYTES) {
       const type = this.#open.at(-1)?.type.byId[tag >>> 3]?.message;
-      if (type === undefined || value <= BATCH_BYTES) this.#read(source, value);
+      if (type === undefined || value <= BATCH_BYTES.value) this.#read(source, value);
       else this.#open.push({ type, followingBytes: this.#leftBytes - value });
     }
     while (this.#open.at(-1)?.followingBytes === this.#leftBytes) this.#open.pop();

@@ -1,6 +1,7 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import type { KeySpace } from '../key-space.js';
 import type { RevisionPins } from '../revision-pins.js';
@@ -12,11 +13,11 @@ export const RECORD_COST_BYTES = 512;
 /** After a checkpoint, rest twenty times as long as it takes, which is at most 0.5 µs a version. */
 const REST_MS_PER_VERSION = 0.01;
 /** Each checkpoint syncs the store. So rest at least this long, unless four times as much is due. */
-const MIN_REST_MS = 10_000;
+const MIN_REST_MS = knob('checkpointer.MIN_REST_MS', 10_000, [100]);
 const URGENT_FACTOR = 4;
 const RETRY_MS = 60_000;
 /** A checkpoint pauses for long work that all writes wait for; but it must also come to an end. */
-const MAX_PAUSES = 4;
+const MAX_PAUSES = knob('checkpointer.MAX_PAUSES', 4, [1]);
 
 export interface CheckpointerOptions {
   /** A checkpoint is due when a start would have to read this much. */
@@ -157,7 +158,7 @@ export class Checkpointer {
   }
 
   #restMs(isUrgent: boolean): number {
-    return Math.max(this.#versions * REST_MS_PER_VERSION, isUrgent ? 0 : MIN_REST_MS);
+    return Math.max(this.#versions * REST_MS_PER_VERSION, isUrgent ? 0 : MIN_REST_MS.value);
   }
 
   /** Resolves when the file is no longer used. */
@@ -222,7 +223,7 @@ export class Checkpointer {
       invariant(!compactor.isTrimming, 'the index is not trimmed during a checkpoint');
       yield block;
       await nextTurn(clock);
-      while (doWritesWait() && !this.#isStopped && pauses++ < MAX_PAUSES) {
+      while (doWritesWait() && !this.#isStopped && pauses++ < MAX_PAUSES.value) {
         await new Promise<void>((resolve) => (this.#endPause = resolve));
         await nextTurn(clock);
       }

@@ -11,6 +11,7 @@
  * A long history continues in further items with the same key. If a key has changed since the
  * revision, the three numbers are already those of the change, whose record replaces them anyway.
  */
+import { knob } from '../../base/knob.js';
 import { MAX_VARINT_BYTES, writeVarint, writeVarint64 } from '../../base/varint.js';
 import { ProtoReader, WireError } from '../../proto/wire.js';
 import { KeyEntry } from '../key-index/key-entry.js';
@@ -20,10 +21,10 @@ import { codeOf, sizeOf } from '../sized-code.js';
 
 const FORMAT = 2;
 /** A block is written or read in one turn: some thousand keys, a millisecond or two. */
-const BLOCK_BYTES = 64 << 10;
-const MAX_ITEM_VERSIONS = 1024;
+const BLOCK_BYTES = knob('format.BLOCK_BYTES', 64 << 10, [1, 200]);
+const MAX_ITEM_VERSIONS = knob('format.MAX_ITEM_VERSIONS', 1024, [1, 3]);
 /** Keys that are too new for the checkpoint take time, but no bytes. */
-const MAX_BLOCK_KEYS = 8192;
+const MAX_BLOCK_KEYS = knob('format.MAX_BLOCK_KEYS', 8192, [1, 3]);
 const NO_ROW = -1;
 
 export interface CheckpointHeader {
@@ -69,7 +70,7 @@ export function* encodeIndex(tree: KeyTree, revision: number): Generator<Buffer,
     let written = 0;
     do {
       if (count > 0) written = encoder.add(entry, written, count);
-      if (encoder.sizeBytes < BLOCK_BYTES && ++keys < MAX_BLOCK_KEYS) continue;
+      if (encoder.sizeBytes < BLOCK_BYTES.value && ++keys < MAX_BLOCK_KEYS.value) continue;
       keys = 0;
       yield encoder.take();
       // The leaves may have been split meanwhile.
@@ -82,7 +83,7 @@ export function* encodeIndex(tree: KeyTree, revision: number): Generator<Buffer,
 
 class ItemEncoder {
   readonly #tree: KeyTree;
-  #block = Buffer.allocUnsafeSlow(2 * BLOCK_BYTES);
+  #block = Buffer.allocUnsafeSlow(2 * BLOCK_BYTES.value);
   #previousRow = NO_ROW;
   sizeBytes = 0;
 
@@ -98,7 +99,7 @@ class ItemEncoder {
 
   /** Adds an item with some of the versions `[first, end)`; returns the position after them. */
   add(entry: KeyEntry, first: number, end: number): number {
-    const count = Math.min(end - first, MAX_ITEM_VERSIONS);
+    const count = Math.min(end - first, MAX_ITEM_VERSIONS.value);
     this.#reserve(entry.keyLength + (6 + 3 * count) * MAX_VARINT_BYTES);
     const block = this.#block;
     let at = this.#writeKey(entry.row);
@@ -136,7 +137,7 @@ class ItemEncoder {
 
   #reserve(moreBytes: number): void {
     if (this.sizeBytes + moreBytes <= this.#block.length) return;
-    const larger = Buffer.allocUnsafeSlow(BLOCK_BYTES + moreBytes);
+    const larger = Buffer.allocUnsafeSlow(BLOCK_BYTES.value + moreBytes);
     this.#block.copy(larger, 0, 0, this.sizeBytes);
     this.#block = larger;
   }

@@ -1,6 +1,7 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { storeSizeFields } from '../../base/go/bytes.js';
 import { formatDuration } from '../../base/go/duration.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { exponentialBounds, Histogram } from '../../base/metrics.js';
 import { backOffMs } from '../../base/scope.js';
@@ -60,7 +61,7 @@ interface Job {
 const RETRIES = { firstMs: 10_000, longestMs: 10 * 60_000 };
 
 /** Clients may compact faster than records are removed. Further compactions are merged into the last one. */
-export const MAX_WAITING_JOBS = 16;
+export const MAX_WAITING_JOBS = knob('compactor.MAX_WAITING_JOBS', 16, [2]);
 
 class Interrupted extends Error {}
 
@@ -168,10 +169,10 @@ export class Compactor {
     const nowMs = this.dependencies.clock.nowMs();
     const intervalMs = nowMs - this.enqueuedMs;
     this.enqueuedMs = nowMs;
-    const last = this.jobs[MAX_WAITING_JOBS - 1];
+    const last = this.jobs[MAX_WAITING_JOBS.value - 1];
     if (last !== undefined) {
       // It removes all that the earlier one would. Neither has a hash, since others are unfinished.
-      this.jobs[MAX_WAITING_JOBS - 1] = { ...last, revision, intervalMs };
+      this.jobs[MAX_WAITING_JOBS.value - 1] = { ...last, revision, intervalMs };
       return last.outcome;
     }
     let resolve: Job['resolve'] = () => {};

@@ -1,5 +1,7 @@
 /** Counts from the index how much of each region on disk is dead. Nothing is stored for this, so a restart loses nothing. */
+
 import { nextTurn } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Scope } from '../../base/scope.js';
 import type { SpaceRegion } from '../../storage/backend/index.js';
 import { KeyEntry } from '../key-index/key-entry.js';
@@ -11,7 +13,7 @@ import { codeOf, sizeOf } from '../sized-code.js';
 const RECORD_OVERHEAD_BYTES = 28;
 /** Each snapshot ends a table, however small. Counting this much for each limits their number. */
 export const TABLE_OVERHEAD_BYTES = 64 << 10;
-const VERSIONS_PER_TURN = 16_384;
+const VERSIONS_PER_TURN = knob('dead-bytes.VERSIONS_PER_TURN', 16_384, [1, 5]);
 
 export interface CountedRegion extends SpaceRegion {
   /** On disk, with the overhead of its tables. */
@@ -51,7 +53,7 @@ export async function subtractLive(
       const sized = entry.sizedAt(at);
       const region = main > 0 ? regions[lastStartNotAfter(starts, main, codeOf(sized))] : undefined;
       if (region !== undefined) region.deadBytes -= sizeOf(sized) + RECORD_OVERHEAD_BYTES;
-      if (++work % VERSIONS_PER_TURN > 0) continue;
+      if (++work % VERSIONS_PER_TURN.value > 0) continue;
       await nextTurn(scope);
       if (scope.isClosed) return;
     }

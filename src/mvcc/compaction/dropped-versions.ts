@@ -1,13 +1,13 @@
+import { knob } from '../../base/knob.js';
 import { encodeRevisionKey } from '../revision-key.js';
 import { codeOf, sizeOf } from '../sized-code.js';
 import { type Order, Sorter } from '../sorter.js';
 import type { DropListener } from './index-trim.js';
 import type { SweepOwner, SweepPace } from './sweep.js';
 
-const BLOCK_SHIFT = 12;
-const BLOCK_VERSIONS = 1 << BLOCK_SHIFT;
+const BLOCK_VERSIONS = knob('dropped-versions.BLOCK_VERSIONS', 4096, [1, 4]);
 /** Records queued for removal per turn: about a millisecond. */
-const REMOVALS_PER_TURN = 1000;
+const REMOVALS_PER_TURN = knob('dropped-versions.REMOVALS_PER_TURN', 1000, [1, 5]);
 
 /**
  * The versions that a compaction has dropped from the index, 20 bytes each. Their records are
@@ -24,10 +24,11 @@ export class DroppedVersions implements DropListener, Order {
 
   add(main: number, sized: number): void {
     const item = this.#sorter.count;
-    if (item % BLOCK_VERSIONS === 0) this.#blocks.push(new Float64Array(BLOCK_VERSIONS * 2));
-    const block = this.#blocks[item >>> BLOCK_SHIFT] as Float64Array;
-    block[(item % BLOCK_VERSIONS) * 2] = main;
-    block[(item % BLOCK_VERSIONS) * 2 + 1] = sized;
+    if (item % BLOCK_VERSIONS.value === 0)
+      this.#blocks.push(new Float64Array(BLOCK_VERSIONS.value * 2));
+    const block = this.#blocks[Math.floor(item / BLOCK_VERSIONS.value)] as Float64Array;
+    block[(item % BLOCK_VERSIONS.value) * 2] = main;
+    block[(item % BLOCK_VERSIONS.value) * 2 + 1] = sized;
     this.#sorter.add(item);
   }
 
@@ -47,13 +48,13 @@ export class DroppedVersions implements DropListener, Order {
       owner.remove(encodeRevisionKey(this.#numberOf(item, 0), codeOf(sized)), sizeOf(sized));
       if (removed % batchLimit === 0) {
         await owner.sliceEnded(Math.max(sleepIntervalMs, owner.waitMs(batchLimit)));
-      } else if (removed % REMOVALS_PER_TURN === 0) await owner.sliceEnded(0);
+      } else if (removed % REMOVALS_PER_TURN.value === 0) await owner.sliceEnded(0);
     }
     await owner.sliceEnded(0);
   }
 
   #numberOf(item: number, column: number): number {
-    const block = this.#blocks[item >>> BLOCK_SHIFT] as Float64Array;
-    return block[(item % BLOCK_VERSIONS) * 2 + column] as number;
+    const block = this.#blocks[Math.floor(item / BLOCK_VERSIONS.value)] as Float64Array;
+    return block[(item % BLOCK_VERSIONS.value) * 2 + column] as number;
   }
 }

@@ -1,7 +1,8 @@
+import { knob } from '../../base/knob.js';
 import { revisionCode } from '../revision-key.js';
 import { Sorter } from '../sorter.js';
 
-const INITIAL_LENGTH = 1024;
+const INITIAL_LENGTH = knob('kept-revisions.INITIAL_LENGTH', 1024, [1]);
 
 /** The code of most changes: a put that is the first change of its transaction. */
 const FIRST_PUT = revisionCode(0, false);
@@ -19,7 +20,7 @@ export interface RevisionLists {
 
 /** Collects the changes that a compaction keeps, 8 bytes for each. */
 export class RevisionCollector {
-  private firstPuts = new Float64Array(INITIAL_LENGTH);
+  private firstPuts = new Float64Array(INITIAL_LENGTH.value);
   private firstPutsLength = 0;
   private others = new Float64Array(0);
   private othersLength = 0;
@@ -50,7 +51,7 @@ function withRoom(
   more: number,
 ): Float64Array<ArrayBuffer> {
   if (length + more <= array.length) return array;
-  const larger = new Float64Array(Math.max(INITIAL_LENGTH, array.length * 2));
+  const larger = new Float64Array(Math.max(INITIAL_LENGTH.value, array.length * 2, length + more));
   larger.set(array);
   return larger;
 }

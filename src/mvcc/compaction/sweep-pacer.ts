@@ -1,10 +1,11 @@
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import { TokenBucket } from '../../base/token-bucket.js';
 
 /** Below this write rate, a sweep at full speed disturbs nobody. */
-const QUIET_REVISIONS_PER_SECOND = 1000;
+const QUIET_REVISIONS_PER_SECOND = knob('sweep-pacer.QUIET_REVISIONS_PER_SECOND', 1000, [0]);
 /** The minimum speed of a sweep under any write load: a million records in 40 s. */
-const MIN_RECORDS_PER_SECOND = 25_000;
+const MIN_RECORDS_PER_SECOND = knob('sweep-pacer.MIN_RECORDS_PER_SECOND', 25_000, [500]);
 /** A sweep must finish within this fraction of the interval between compactions, or they would pile up. */
 const PART_OF_INTERVAL = 0.5;
 /** Time over which the write rate is averaged. */
@@ -46,7 +47,7 @@ export class SweepPacer {
   constructor(options: SweepPacerOptions, dependencies: SweepPacerDependencies) {
     const { records, intervalMs } = options;
     this.pace = Math.max(
-      MIN_RECORDS_PER_SECOND,
+      MIN_RECORDS_PER_SECOND.value,
       (records * 1000) / (intervalMs * PART_OF_INTERVAL),
     );
     this.dependencies = dependencies;
@@ -61,7 +62,7 @@ export class SweepPacer {
     const nowMs = this.dependencies.clock.nowMs();
     this.observe(nowMs);
     const isFree =
-      this.writesPerSecond < QUIET_REVISIONS_PER_SECOND || this.dependencies.isAwaited();
+      this.writesPerSecond < QUIET_REVISIONS_PER_SECOND.value || this.dependencies.isAwaited();
     this.savedMs.refill(nowMs);
     this.savedMs.spend(isFree ? this.savedMs.tokens : (records * 1000) / this.pace);
     return Math.max(0, -this.savedMs.tokens);

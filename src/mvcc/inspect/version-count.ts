@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import { KeyEntry } from '../key-index/key-entry.js';
 import type { KeyRows } from '../key-index/key-rows.js';
 import type { KeySpace } from '../key-space.js';
@@ -6,7 +7,7 @@ import { codeOf, sizeOf } from '../sized-code.js';
 import type { Slice, Steps } from '../slice.js';
 import type { PrefixUsage } from './usage-result.js';
 
-const VERSIONS_PER_STEP = 512;
+const VERSIONS_PER_STEP = knob('version-count.VERSIONS_PER_STEP', 512, [1, 3]);
 
 /** The versions of a key before the one that was counted last. */
 export interface OlderVersions {
@@ -63,7 +64,7 @@ export class VersionCount {
       const sized = entry.sizedAt(at);
       this.#slice.countLookups();
       if (!this.#addVersion(usage, main, sized)) break;
-      if (below - at === VERSIONS_PER_STEP) return { entry, main, sized };
+      if (below - at === VERSIONS_PER_STEP.value) return { entry, main, sized };
     }
     return undefined;
   }

@@ -1,6 +1,11 @@
+import { knob, relate } from '../../base/knob.js';
+
 /** Versions in a sealed block. The history of a key that was written a million times is never copied. */
-const BLOCK_VERSIONS = 256;
-const MIN_CAPACITY_VERSIONS = 64;
+const BLOCK_VERSIONS = knob('histories.BLOCK_VERSIONS', 256, [2, 4]);
+relate('doubling the room of a row reaches a block', () =>
+  Number.isInteger(Math.log2(BLOCK_VERSIONS.value)),
+);
+const MIN_CAPACITY_VERSIONS = knob('histories.MIN_CAPACITY_VERSIONS', 64, [1]);
 /** A new shared array has room for so many times what is used. */
 const GROWTH = 1.5;
 
@@ -29,7 +34,7 @@ interface Sealed {
 export class Histories {
   readonly #rows: number;
   readonly #places: Uint32Array;
-  #shared = new Float64Array(MIN_CAPACITY_VERSIONS * 2);
+  #shared = new Float64Array(MIN_CAPACITY_VERSIONS.value * 2);
   #end = 0;
   /** The sum of all rows' room, at most `#end`. */
   #usedVersions = 0;
@@ -58,8 +63,8 @@ export class Histories {
     const sealed = this.#sealed?.get(index);
     if (sealed !== undefined && position < sealed.count) {
       const at = position + sealed.skipped;
-      const block = sealed.blocks[Math.floor(at / BLOCK_VERSIONS)] as Float64Array;
-      return block[(at % BLOCK_VERSIONS) * 2 + column] as number;
+      const block = sealed.blocks[Math.floor(at / BLOCK_VERSIONS.value)] as Float64Array;
+      return block[(at % BLOCK_VERSIONS.value) * 2 + column] as number;
     }
     const at = this.#place(index, OFFSET) + position - (sealed?.count ?? 0);
     return this.#shared[at * 2 + column] as number;
@@ -70,7 +75,7 @@ export class Histories {
     const place = index * PLACE_NUMBERS;
     const room = places[place + ROOM] as number;
     if (places[place + LENGTH] === room) {
-      if (room === BLOCK_VERSIONS) this.#seal(index);
+      if (room === BLOCK_VERSIONS.value) this.#seal(index);
       else this.#enlarge(index, Math.max(1, room * 2));
     }
     const length = places[place + LENGTH] as number;
@@ -86,7 +91,7 @@ export class Histories {
    */
   expectMany(index: number): void {
     const room = this.#place(index, ROOM);
-    if (this.#place(index, LENGTH) < room || room === BLOCK_VERSIONS) return;
+    if (this.#place(index, LENGTH) < room || room === BLOCK_VERSIONS.value) return;
     if ((this.#end + this.#roomForNext(index)) * 2 > this.#shared.length) this.#enlargeAll();
   }
 
@@ -105,7 +110,7 @@ export class Histories {
   /** The room that a row has after its next version. */
   #roomForNext(index: number): number {
     const room = this.#place(index, ROOM);
-    const mustGrow = this.#place(index, LENGTH) === room && room < BLOCK_VERSIONS;
+    const mustGrow = this.#place(index, LENGTH) === room && room < BLOCK_VERSIONS.value;
     return mustGrow ? Math.max(1, room * 2) : room;
   }
 
@@ -122,7 +127,7 @@ export class Histories {
     while (room > 0 && (length - rest) * 4 <= room) room /= 2;
     this.#setRoom(index, room);
     const capacity = this.#shared.length / 2;
-    if (capacity > MIN_CAPACITY_VERSIONS && this.#usedVersions * 4 < capacity)
+    if (capacity > MIN_CAPACITY_VERSIONS.value && this.#usedVersions * 4 < capacity)
       this.#repack(this.#usedVersions * GROWTH);
   }
 
@@ -135,8 +140,8 @@ export class Histories {
     this.#sealed ??= new Map();
     const sealed = this.#sealed.get(index) ?? { blocks: [], skipped: 0, count: 0 };
     this.#sealed.set(index, sealed);
-    sealed.blocks.push(this.#shared.slice(start, start + BLOCK_VERSIONS * 2));
-    sealed.count += BLOCK_VERSIONS;
+    sealed.blocks.push(this.#shared.slice(start, start + BLOCK_VERSIONS.value * 2));
+    sealed.count += BLOCK_VERSIONS.value;
     this.#places[index * PLACE_NUMBERS + LENGTH] = 0;
   }
 
@@ -146,8 +151,8 @@ export class Histories {
     if (sealed === undefined) return 0;
     const dropped = Math.min(count, sealed.count);
     sealed.count -= dropped;
-    sealed.blocks.splice(0, Math.floor((sealed.skipped + dropped) / BLOCK_VERSIONS));
-    sealed.skipped = (sealed.skipped + dropped) % BLOCK_VERSIONS;
+    sealed.blocks.splice(0, Math.floor((sealed.skipped + dropped) / BLOCK_VERSIONS.value));
+    sealed.skipped = (sealed.skipped + dropped) % BLOCK_VERSIONS.value;
     if (sealed.count === 0) this.#sealed?.delete(index);
     return dropped;
   }
@@ -166,7 +171,7 @@ export class Histories {
 
   #repack(capacity: number): void {
     const old = this.#shared;
-    this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS, Math.ceil(capacity)) * 2);
+    this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS.value, Math.ceil(capacity)) * 2);
     this.#end = 0;
     for (let index = 0; index < this.#rows; index++) {
       if (this.#place(index, ROOM) > 0) this.#moveToEnd(index, old);

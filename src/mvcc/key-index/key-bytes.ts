@@ -1,6 +1,8 @@
+import { knob } from '../../base/knob.js';
+
 /** Longer keys get a buffer of their own, so that repacking never copies more than 4 MB. */
-const MAX_PACKED_BYTES = 4096;
-const MIN_CAPACITY_BYTES = 1024;
+const MAX_PACKED_BYTES = knob('key-bytes.MAX_PACKED_BYTES', 4096, [4, 8]);
+const MIN_CAPACITY_BYTES = knob('key-bytes.MIN_CAPACITY_BYTES', 1024, [8]);
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /**
@@ -24,7 +26,7 @@ export class KeyBytes {
 
   /** The buffer that holds a key; valid until the next key is added or freed. */
   bufferOf(index: number): Buffer {
-    if (this.lengthOf(index) <= MAX_PACKED_BYTES) return this.#packed;
+    if (this.lengthOf(index) <= MAX_PACKED_BYTES.value) return this.#packed;
     return this.#long?.get(index) as Buffer;
   }
 
@@ -38,7 +40,7 @@ export class KeyBytes {
 
   /** Makes room for a key. The caller writes it to {@link bufferOf} at {@link offsetOf}. */
   reserve(index: number, lengthBytes: number): void {
-    if (lengthBytes > MAX_PACKED_BYTES) {
+    if (lengthBytes > MAX_PACKED_BYTES.value) {
       this.#long ??= new Map();
       this.#long.set(index, Buffer.allocUnsafeSlow(lengthBytes));
     } else {
@@ -55,7 +57,7 @@ export class KeyBytes {
     this.#places.fill(0, index * 2, index * 2 + 2);
     this.#isFilling = false;
     const { length } = this.#packed;
-    if (length > MIN_CAPACITY_BYTES && this.#usedBytes * 2 < length) {
+    if (length > MIN_CAPACITY_BYTES.value && this.#usedBytes * 2 < length) {
       this.#repack(this.#usedBytes * 1.25);
     }
   }
@@ -70,7 +72,9 @@ export class KeyBytes {
 
   #repack(capacityBytes: number): void {
     const old = this.#packed;
-    const packed = Buffer.allocUnsafeSlow(Math.max(MIN_CAPACITY_BYTES, Math.ceil(capacityBytes)));
+    const packed = Buffer.allocUnsafeSlow(
+      Math.max(MIN_CAPACITY_BYTES.value, Math.ceil(capacityBytes)),
+    );
     this.#packed = packed;
     if (this.#usedBytes === this.#end) {
       old.copy(packed, 0, 0, this.#end);
@@ -79,7 +83,7 @@ export class KeyBytes {
     this.#end = 0;
     for (let index = 0; index < this.#places.length / 2; index++) {
       const length = this.lengthOf(index);
-      if (length === 0 || length > MAX_PACKED_BYTES) continue;
+      if (length === 0 || length > MAX_PACKED_BYTES.value) continue;
       const offset = this.offsetOf(index);
       this.#places[index * 2] = this.#end;
       this.#end += old.copy(packed, this.#end, offset, offset + length);

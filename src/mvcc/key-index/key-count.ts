@@ -1,11 +1,12 @@
+import { knob } from '../../base/knob.js';
 import type { KeyRange } from '../key-range.js';
 import { ALL_CHANGES } from './key-entry.js';
 import type { KeyTree } from './key-tree.js';
 import { type InnerNode, LeafNode, type TreeNode } from './key-tree-nodes.js';
 
 /** Limit of the lists whose last count is remembered, and of the length of their keys. */
-const MAX_LISTS = 64;
-const MAX_LIST_KEY_BYTES = 4096;
+const MAX_LISTS = knob('key-count.MAX_LISTS', 64, [1]);
+const MAX_LIST_KEY_BYTES = knob('key-count.MAX_LIST_KEY_BYTES', 4096, [8]);
 
 /** A revision, of whose own changes only the first `changes` are visible. */
 export interface CountedState {
@@ -48,7 +49,8 @@ export class KeyCount {
     this.#end = end;
     this.#isDone = end !== undefined && start >= end;
     const isPast = state.changes === ALL_CHANGES && tree.root.turnoverRevision > state.revision;
-    if (this.#isDone || !isPast || start.length + (end?.length ?? 0) > MAX_LIST_KEY_BYTES) return;
+    if (this.#isDone || !isPast || start.length + (end?.length ?? 0) > MAX_LIST_KEY_BYTES.value)
+      return;
     this.#list = `${state.revision} ${end ?? ''}`;
     const page = tree.lastPages.get(this.#list);
     if (page === undefined || page.start > start) return;
@@ -67,7 +69,7 @@ export class KeyCount {
     if (!this.#isDone || this.#list === undefined) return this.#isDone;
     lastPages.delete(this.#list);
     lastPages.set(this.#list, { start: this.#range.start, count: this.count });
-    if (lastPages.size > MAX_LISTS) lastPages.delete(lastPages.keys().next().value as string);
+    if (lastPages.size > MAX_LISTS.value) lastPages.delete(lastPages.keys().next().value as string);
     return true;
   }
 

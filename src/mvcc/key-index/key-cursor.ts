@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import type { KeyRange } from '../key-range.js';
 import type { KeySpace } from '../key-space.js';
 import { recordAt } from '../range-read.js';
@@ -14,7 +15,6 @@ import {
   CREATE_REVISION,
   MOD_REVISION,
   NUMBERS_PER_ROW,
-  ROWS_PER_CHUNK,
   SIZED_CODE,
   VERSION,
 } from './key-rows.js';
@@ -24,7 +24,7 @@ import type { LeafNode } from './key-tree-nodes.js';
 const LOOKUPS_PER_VALUE = 2;
 
 /** Keys that a count examines between two looks at the slice, and the cost of each. */
-const KEYS_PER_COUNT_STEP = 256;
+const KEYS_PER_COUNT_STEP = knob('key-cursor.KEYS_PER_COUNT_STEP', 256, [1, 3]);
 const LOOKUPS_PER_COUNTED = 3;
 
 const located: LocatedRevision = { main: 0, code: 0 };
@@ -77,7 +77,7 @@ export class TreeCursor implements KeyCursor {
     const keys = new KeyCount(tree, this.range, { revision, changes });
     for (;;) {
       const { examinedKeys } = tree;
-      const isDone = keys.advance(KEYS_PER_COUNT_STEP);
+      const isDone = keys.advance(KEYS_PER_COUNT_STEP.value);
       slice.countLookups((tree.examinedKeys - examinedKeys) * LOOKUPS_PER_COUNTED);
       if (isDone) return keys.count;
       if (slice.isUsedUp) yield;
@@ -116,7 +116,7 @@ export class TreeCursor implements KeyCursor {
   private select(leaf: LeafNode, index: number): boolean {
     const row = leaf.rows[index] as number;
     const { numbers } = leaf.all.chunkOf(row);
-    const at = (row & (ROWS_PER_CHUNK - 1)) * NUMBERS_PER_ROW;
+    const at = leaf.all.indexOf(row) * NUMBERS_PER_ROW;
     const modRevision = numbers[at + MOD_REVISION] as number;
     const isNewest =
       modRevision < this.revision ||

@@ -1,4 +1,5 @@
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import { valueLengthIn } from '../record.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf, sizedCode, sizeOf } from '../sized-code.js';
@@ -9,8 +10,8 @@ import {
   type KeyRows,
   MOD_REVISION,
   NUMBERS_PER_ROW,
-  ROWS_PER_CHUNK,
   type RowChunk,
+  rowsPerChunk,
   SIZED_CODE,
   VERSION,
 } from './key-rows.js';
@@ -19,7 +20,7 @@ import {
 export const ALL_CHANGES = 2 ** 30 - 1;
 
 /** Up to this length, a loop over the bytes is faster than a native call. */
-const SHORT_KEY_BYTES = 64;
+const SHORT_KEY_BYTES = knob('key-entry.SHORT_KEY_BYTES', 64, [4]);
 
 /** One revision of a key; {@link KeyEntry.locate} fills it. */
 export interface LocatedRevision {
@@ -59,7 +60,7 @@ export class KeyEntry {
     const source = keys.bufferOf(this.#index);
     const start = keys.offsetOf(this.#index);
     const length = keys.lengthOf(this.#index);
-    if (length > SHORT_KEY_BYTES) source.copy(target, at, start, start + length);
+    if (length > SHORT_KEY_BYTES.value) source.copy(target, at, start, start + length);
     else for (let n = 0; n < length; n++) target[at + n] = source[start + n] as number;
   }
 
@@ -154,7 +155,7 @@ export class KeyEntry {
     const before = numbers[at + MOD_REVISION] as number;
     invariant(main >= before, "a key's revisions rise", main, before);
     if (before !== 0) {
-      chunk.histories ??= new Histories(ROWS_PER_CHUNK);
+      chunk.histories ??= new Histories(rowsPerChunk());
       chunk.histories.push(this.#index, before, numbers[at + SIZED_CODE] as number);
       chunk.totals.olderVersions++;
     }
@@ -182,7 +183,7 @@ export class KeyEntry {
     const change = Number(lease !== 0n) - Number(this.lease !== 0n);
     chunk.totals.leasedKeys += change;
     chunk.totals.leasedKeyBytes += change * this.keyLength;
-    chunk.leases ??= new BigInt64Array(ROWS_PER_CHUNK);
+    chunk.leases ??= new BigInt64Array(rowsPerChunk());
     chunk.leases[this.#index] = lease;
   }
 

@@ -1,10 +1,12 @@
+import { knob, relate } from '../../base/knob.js';
 import type { Histories } from './histories.js';
 import { KeyBytes } from './key-bytes.js';
 
-/** Number of rows that are allocated at once, even for a store with few keys. */
-export const ROWS_PER_CHUNK = 1024;
-const CHUNK_SHIFT = 10;
-const INDEX_MASK = ROWS_PER_CHUNK - 1;
+/** 2^10 rows are allocated at once, even for a store with few keys. */
+const CHUNK_SHIFT = knob('key-rows.CHUNK_SHIFT', 10, [5]);
+relate('a chunk has whole words of garbage bits', () => CHUNK_SHIFT.value >= 5);
+
+export const rowsPerChunk = (): number => 1 << CHUNK_SHIFT.value;
 
 /** Each row consists of these numbers, stored next to each other. */
 export const NUMBERS_PER_ROW = 5;
@@ -19,7 +21,7 @@ export const ADDRESS = 4;
 
 const NO_ROW = -1;
 /** Shorter keys are copied byte by byte: a call into Node takes as long as 64 steps of a loop. */
-const MAX_BYTEWISE_COPY_BYTES = 64;
+const MAX_BYTEWISE_COPY_BYTES = knob('key-rows.MAX_BYTEWISE_COPY_BYTES', 64, [4]);
 
 /**
  * Memory of the index, measured with a million keys and rounded up: a row with its places in table and
@@ -45,10 +47,10 @@ export class RowChunk {
   /** The number of the chunk's first row. */
   readonly firstRow: number;
   readonly totals: RowTotals;
-  readonly keys = new KeyBytes(ROWS_PER_CHUNK);
-  readonly numbers = new Float64Array(ROWS_PER_CHUNK * NUMBERS_PER_ROW);
+  readonly keys = new KeyBytes(rowsPerChunk());
+  readonly numbers = new Float64Array(rowsPerChunk() * NUMBERS_PER_ROW);
   /** A bit for each row that has older versions or ends in a deletion: all that compactions visit. */
-  readonly garbage = new Int32Array(ROWS_PER_CHUNK / 32);
+  readonly garbage = new Int32Array(rowsPerChunk() / 32);
   leases: BigInt64Array | undefined = undefined;
   histories: Histories | undefined = undefined;
 
@@ -104,7 +106,7 @@ export class KeyRows {
   bytesDeletedAt(revision: number): number {
     let bytes = 0;
     for (let row = this.nextWithGarbage(0); row < this.#end; row = this.nextWithGarbage(row + 1)) {
-      const at = (row & INDEX_MASK) * NUMBERS_PER_ROW + MOD_REVISION;
+      const at = this.indexOf(row) * NUMBERS_PER_ROW + MOD_REVISION;
       if (this.isLive(row) || this.chunkOf(row).numbers[at] !== revision) continue;
       bytes += BYTES_PER_ROW + this.keyLength(row) * BYTES_PER_KEY_BYTE;
     }
@@ -115,9 +117,9 @@ export class KeyRows {
   add(key: string): number {
     const row = this.#take(key.length);
     const { keys } = this.chunkOf(row);
-    const target = keys.bufferOf(row & INDEX_MASK);
-    const offset = keys.offsetOf(row & INDEX_MASK);
-    if (key.length > MAX_BYTEWISE_COPY_BYTES) target.write(key, offset, 'latin1');
+    const target = keys.bufferOf(this.indexOf(row));
+    const offset = keys.offsetOf(this.indexOf(row));
+    if (key.length > MAX_BYTEWISE_COPY_BYTES.value) target.write(key, offset, 'latin1');
     else for (let at = 0; at < key.length; at++) target[offset + at] = key.charCodeAt(at);
     return row;
   }
@@ -126,25 +128,25 @@ export class KeyRows {
   addBytes(source: Buffer, lengthBytes: number): number {
     const row = this.#take(lengthBytes);
     const { keys } = this.chunkOf(row);
-    const target = keys.bufferOf(row & INDEX_MASK);
-    const offset = keys.offsetOf(row & INDEX_MASK);
-    if (lengthBytes > MAX_BYTEWISE_COPY_BYTES) source.copy(target, offset, 0, lengthBytes);
+    const target = keys.bufferOf(this.indexOf(row));
+    const offset = keys.offsetOf(this.indexOf(row));
+    if (lengthBytes > MAX_BYTEWISE_COPY_BYTES.value) source.copy(target, offset, 0, lengthBytes);
     else for (let at = 0; at < lengthBytes; at++) target[offset + at] = source[at] as number;
     return row;
   }
 
   #take(keyBytes: number): number {
     const row = this.#firstFree === NO_ROW ? this.#end++ : this.#firstFree;
-    if (row >>> CHUNK_SHIFT === this.#chunks.length) {
+    if (row >>> CHUNK_SHIFT.value === this.#chunks.length) {
       this.#chunks.push(new RowChunk(row, this.totals));
     }
     const { numbers, keys } = this.chunkOf(row);
     if (row === this.#firstFree) {
-      const at = (row & INDEX_MASK) * NUMBERS_PER_ROW + ADDRESS;
+      const at = this.indexOf(row) * NUMBERS_PER_ROW + ADDRESS;
       this.#firstFree = (numbers[at] as number) | 0;
       numbers[at] = 0;
     }
-    keys.reserve(row & INDEX_MASK, keyBytes);
+    keys.reserve(this.indexOf(row), keyBytes);
     this.totals.rows++;
     this.totals.keyBytes += keyBytes;
     return row;
@@ -153,7 +155,7 @@ export class KeyRows {
   /** Frees a row that has neither older versions nor a lease. */
   remove(row: number): void {
     const chunk = this.chunkOf(row);
-    const index = row & INDEX_MASK;
+    const index = this.indexOf(row);
     this.totals.rows--;
     this.totals.keyBytes -= chunk.keys.lengthOf(index);
     chunk.keys.free(index);
@@ -164,30 +166,30 @@ export class KeyRows {
   }
 
   chunkOf(row: number): RowChunk {
-    return this.#chunks[row >>> CHUNK_SHIFT] as RowChunk;
+    return this.#chunks[row >>> CHUNK_SHIFT.value] as RowChunk;
   }
 
   /** The position of a row in its chunk. */
   indexOf(row: number): number {
-    return row & INDEX_MASK;
+    return row & (rowsPerChunk() - 1);
   }
 
   /** Whether the row's key exists at the newest revision. */
   isLive(row: number): boolean {
-    const at = (row & INDEX_MASK) * NUMBERS_PER_ROW + VERSION;
+    const at = this.indexOf(row) * NUMBERS_PER_ROW + VERSION;
     return (this.chunkOf(row).numbers[at] as number) > 0;
   }
 
   /** The revision at which the row's key was last created or deleted. */
   turnoverRevision(row: number): number {
     const column = this.isLive(row) ? CREATE_REVISION : MOD_REVISION;
-    return this.chunkOf(row).numbers[(row & INDEX_MASK) * NUMBERS_PER_ROW + column] as number;
+    return this.chunkOf(row).numbers[this.indexOf(row) * NUMBERS_PER_ROW + column] as number;
   }
 
   /** The first row from `first` on that has garbage; {@link length} if there is none. */
   nextWithGarbage(first: number): number {
     for (let row = first; row < this.#end; row = (row | 31) + 1) {
-      const word = this.chunkOf(row).garbage[(row & INDEX_MASK) >>> 5] as number;
+      const word = this.chunkOf(row).garbage[this.indexOf(row) >>> 5] as number;
       const bits = word >>> (row & 31);
       if (bits !== 0) return row + 31 - Math.clz32(bits & -bits);
     }
@@ -197,7 +199,7 @@ export class KeyRows {
   /** A new string with the row's key; empty for a free row. */
   keyOf(row: number): string {
     const { keys } = this.chunkOf(row);
-    const index = row & INDEX_MASK;
+    const index = this.indexOf(row);
     const offset = keys.offsetOf(index);
     return keys.bufferOf(index).toString('latin1', offset, offset + keys.lengthOf(index));
   }
@@ -205,7 +207,7 @@ export class KeyRows {
   /** How many bytes the row's key and `key` have in common; the first `known` are not compared. */
   commonLength(row: number, key: string, known: number): number {
     const { keys } = this.chunkOf(row);
-    const index = row & INDEX_MASK;
+    const index = this.indexOf(row);
     const bytes = keys.bufferOf(index);
     const offset = keys.offsetOf(index);
     const end = Math.min(keys.lengthOf(index), key.length);
@@ -215,7 +217,7 @@ export class KeyRows {
   }
 
   keyLength(row: number): number {
-    return this.chunkOf(row).keys.lengthOf(row & INDEX_MASK);
+    return this.chunkOf(row).keys.lengthOf(this.indexOf(row));
   }
 
   hasKey(row: number, key: string): boolean {
@@ -235,11 +237,11 @@ export class KeyRows {
   sharedLength(row: number, other: number): number {
     const { keys } = this.chunkOf(row);
     const { keys: otherKeys } = this.chunkOf(other);
-    const bytes = keys.bufferOf(row & INDEX_MASK);
-    const otherBytes = otherKeys.bufferOf(other & INDEX_MASK);
-    const offset = keys.offsetOf(row & INDEX_MASK);
-    const otherOffset = otherKeys.offsetOf(other & INDEX_MASK);
-    const end = Math.min(keys.lengthOf(row & INDEX_MASK), otherKeys.lengthOf(other & INDEX_MASK));
+    const bytes = keys.bufferOf(this.indexOf(row));
+    const otherBytes = otherKeys.bufferOf(this.indexOf(other));
+    const offset = keys.offsetOf(this.indexOf(row));
+    const otherOffset = otherKeys.offsetOf(this.indexOf(other));
+    const end = Math.min(keys.lengthOf(this.indexOf(row)), otherKeys.lengthOf(this.indexOf(other)));
     let at = 0;
     while (at < end && bytes[offset + at] === otherBytes[otherOffset + at]) at++;
     return at;
@@ -254,7 +256,7 @@ export class KeyRows {
   /** -1 at the end of the key. */
   #byteAt(row: number, at: number): number {
     const { keys } = this.chunkOf(row);
-    const index = row & INDEX_MASK;
+    const index = this.indexOf(row);
     if (at === keys.lengthOf(index)) return -1;
     return keys.bufferOf(index)[keys.offsetOf(index) + at] as number;
   }

@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
+import { knob } from '../../base/knob.js';
 import type { KeyRows } from './key-rows.js';
 
 /** The table has 2^9 parts, which grow separately, so that growing blocks the event loop only briefly. */
-const PARTS_BITS = 9;
+const PARTS_BITS = knob('key-table.PARTS_BITS', 9, [1]);
 const INITIAL_SLOTS = 8;
 /** A part grows when more than this share of its slots is in use. */
 const MAX_LOAD = 0.75;
@@ -19,7 +20,7 @@ const SEED = randomInt(2 ** 32) | 0;
  */
 export class KeyTable {
   private readonly rows: KeyRows;
-  private readonly parts: Part[] = Array.from({ length: 1 << PARTS_BITS }, () => new Part());
+  private readonly parts: Part[] = Array.from({ length: 1 << PARTS_BITS.value }, () => new Part());
 
   constructor(rows: KeyRows) {
     this.rows = rows;
@@ -27,7 +28,7 @@ export class KeyTable {
 
   find(key: string): number | undefined {
     const hash = hashOf(key);
-    const part = this.parts[hash >>> (32 - PARTS_BITS)] as Part;
+    const part = this.parts[hash >>> (32 - PARTS_BITS.value)] as Part;
     const slot = part.find(this.rows, key, hash);
     return slot < 0 ? undefined : part.rowAt(slot);
   }
@@ -43,13 +44,13 @@ export class KeyTable {
       hash = mix(hash, bytes[at] as number);
     }
     hash = finish(hash);
-    (this.parts[hash >>> (32 - PARTS_BITS)] as Part).add(hash, row);
+    (this.parts[hash >>> (32 - PARTS_BITS.value)] as Part).add(hash, row);
   }
 
   /** Removes a key; returns its row, or undefined if it is not in the table. */
   delete(key: string): number | undefined {
     const hash = hashOf(key);
-    const part = this.parts[hash >>> (32 - PARTS_BITS)] as Part;
+    const part = this.parts[hash >>> (32 - PARTS_BITS.value)] as Part;
     const slot = part.find(this.rows, key, hash);
     if (slot < 0) return undefined;
     const row = part.rowAt(slot);

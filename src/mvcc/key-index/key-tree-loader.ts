@@ -1,11 +1,19 @@
+import { knob, relate } from '../../base/knob.js';
 import { Sorter } from '../sorter.js';
 import type { KeyRows } from './key-rows.js';
-import { InnerNode, LeafNode, separatorOf, type TreeNode } from './key-tree-nodes.js';
+import {
+  InnerNode,
+  LeafNode,
+  NODE_CAPACITY,
+  separatorOf,
+  type TreeNode,
+} from './key-tree-nodes.js';
 
 /** Number of entries or children in a new node. The remaining room is for later insertions. */
-const FILL = 48;
+const FILL = knob('key-tree-loader.FILL', 48, [3, 4]);
+relate('a new node is not too full', () => FILL.value <= NODE_CAPACITY.value);
 /** Leaves built per turn of the event loop. */
-const LEAVES_PER_TURN = 128;
+const LEAVES_PER_TURN = knob('key-tree-loader.LEAVES_PER_TURN', 128, [1]);
 
 /**
  * Builds a tree of all rows from the leaves up, and returns its root; yields every few
@@ -16,7 +24,7 @@ export function* buildTree(all: KeyRows, isSorted: boolean): Generator<void, Tre
   const sorter = isSorted ? undefined : new Sorter(all);
   for (let row = 0; sorter !== undefined && row < all.length; row++) {
     sorter.add(row);
-    if (row % (FILL * LEAVES_PER_TURN) === 0) yield;
+    if (row % (FILL.value * LEAVES_PER_TURN.value) === 0) yield;
   }
   let level: Level = { nodes: [], separators: [] };
   let previous: LeafNode | undefined;
@@ -27,7 +35,7 @@ export function* buildTree(all: KeyRows, isSorted: boolean): Generator<void, Tre
     level.separators.push(previous === undefined ? '' : separatorOf(previous, leaf));
     if (previous !== undefined) previous.next = leaf;
     previous = leaf;
-    if (level.nodes.push(leaf) % LEAVES_PER_TURN === 0) yield;
+    if (level.nodes.push(leaf) % LEAVES_PER_TURN.value === 0) yield;
   }
   while (level.nodes.length > 1) {
     level = levelAbove(level);
@@ -44,7 +52,7 @@ interface Level {
 
 /** Divides `count` items as evenly as possible among the fewest nodes of size {@link FILL}. */
 function evenSizes(count: number): number[] {
-  const nodes = Math.ceil(count / FILL);
+  const nodes = Math.ceil(count / FILL.value);
   const larger = count % nodes;
   const size = Math.floor(count / nodes);
   return Array.from({ length: nodes }, (_, index) => size + (index < larger ? 1 : 0));

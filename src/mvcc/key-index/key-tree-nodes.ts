@@ -1,10 +1,15 @@
+import { knob, relate } from '../../base/knob.js';
 import { KeyEntry } from './key-entry.js';
 import type { KeyRows } from './key-rows.js';
 
 /** Maximum number of entries in a leaf and of children in an inner node. */
-export const NODE_CAPACITY = 64;
+export const NODE_CAPACITY = knob('key-tree-nodes.NODE_CAPACITY', 64, [4, 5]);
 /** A node with fewer is merged with a neighbour, or takes over some of its items. */
-export const NODE_MINIMUM = 16;
+export const NODE_MINIMUM = knob('key-tree-nodes.NODE_MINIMUM', 16, [2]);
+relate(
+  'both halves of a split node are large enough',
+  () => 2 * NODE_MINIMUM.value <= NODE_CAPACITY.value,
+);
 
 export type TreeNode = LeafNode | InnerNode;
 
@@ -12,7 +17,7 @@ export type TreeNode = LeafNode | InnerNode;
 export class LeafNode {
   readonly all: KeyRows;
   /** The first {@link length} are in use. One more than the capacity fits, until the leaf is split. */
-  readonly rows = new Int32Array(NODE_CAPACITY + 1);
+  readonly rows = new Int32Array(NODE_CAPACITY.value + 1);
   length = 0;
   next: LeafNode | undefined = undefined;
   /** Number of entries whose key exists at the newest revision. */

@@ -170,11 +170,11 @@ export class KeyTree {
     }
     node.recount(index);
     node.insertChild(index + 1, split.separator, split.right);
-    if (node.length <= NODE_CAPACITY) return undefined;
+    if (node.length <= NODE_CAPACITY.value) return undefined;
     // Keys that arrive in ascending order always split the last child. The full part then never grows again,
     // so leave it full.
     const atEnd = index + 2 === node.length;
-    return node.split(atEnd ? node.length - NODE_MINIMUM : node.length >>> 1);
+    return node.split(atEnd ? node.length - NODE_MINIMUM.value : node.length >>> 1);
   }
 
   private insertIntoLeaf(leaf: LeafNode, key: string, row: number): Split | undefined {
@@ -182,7 +182,7 @@ export class KeyTree {
     const continuesRun = leaf === this.lastLeaf && index === leaf.length;
     leaf.insertAt(index, row);
     this.lastLeaf = leaf;
-    if (leaf.length <= NODE_CAPACITY) return undefined;
+    if (leaf.length <= NODE_CAPACITY.value) return undefined;
     const right = leaf.splitAt(continuesRun ? leaf.length - 1 : leaf.length >>> 1);
     if (continuesRun) this.lastLeaf = right;
     return { separator: separatorOf(leaf, right), right };
@@ -197,7 +197,8 @@ export class KeyTree {
     const child = node.children[index] as TreeNode;
     this.removeBelow(child, key);
     node.recount(index);
-    if (child.length < NODE_MINIMUM && node.length > 1) repair(node, index === 0 ? 0 : index - 1);
+    if (child.length < NODE_MINIMUM.value && node.length > 1)
+      repair(node, index === 0 ? 0 : index - 1);
   }
 }
 
@@ -233,7 +234,7 @@ function liveLeaf(node: TreeNode, key: string): LeafNode | undefined {
 function repair(parent: InnerNode, index: number): void {
   const left = parent.children[index] as TreeNode;
   const right = parent.children[index + 1] as TreeNode;
-  const joins = left.length + right.length <= NODE_CAPACITY;
+  const joins = left.length + right.length <= NODE_CAPACITY.value;
   if (left instanceof LeafNode && right instanceof LeafNode) {
     if (joins) left.absorb(right);
     else {

@@ -1,10 +1,11 @@
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { fittingCount } from '../entry-size.js';
 import { RaftInvariantError } from '../errors.js';
 import type { Entry, EntryId, Snapshot } from '../types.js';
 
 /** Minimum number of written entries in the array before it is trimmed. */
-const MIN_TRIM = 64;
+const MIN_TRIM = knob('unstable.MIN_TRIM', 64, [1]);
 
 /**
  * The part of the log that is not known to be in stable storage: possibly a snapshot from the leader, then
@@ -101,7 +102,7 @@ export class UnstableLog {
     if (this.length === 0) {
       this.#entries = [];
       this.#head = 0;
-    } else if (this.#head >= MIN_TRIM && 2 * this.#head >= this.#entries.length) {
+    } else if (this.#head >= MIN_TRIM.value && 2 * this.#head >= this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head);
       this.#head = 0;
     }

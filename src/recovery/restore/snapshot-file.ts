@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { join, resolve } from 'node:path';
+import { knob } from '../../base/knob.js';
 import { DATABASE, memberLayoutOf } from '../../base/layout.js';
 import { shellLine } from '../../base/shell-line.js';
 import { RestoreError } from '../../server/errors.js';
@@ -14,7 +15,7 @@ const DIGEST_BYTES = 32;
  * pages.
  */
 export const SECTOR_BYTES = 512;
-const READ_BYTES = 1 << 20;
+const READ_BYTES = knob('snapshot-file.READ_BYTES', 1 << 20, [5000]);
 
 /**
  * A database file of etcd or kvorum. Files written by `snapshot save` have a SHA-256 after the pages; the
@@ -69,9 +70,9 @@ export class SnapshotFile {
     }
     const contentBytes = this.#fileBytes - DIGEST_BYTES;
     const hash = createHash('sha256');
-    const block = Buffer.allocUnsafe(READ_BYTES);
+    const block = Buffer.allocUnsafe(READ_BYTES.value);
     for (let position = 0; position < contentBytes; ) {
-      const wanted = Math.min(READ_BYTES, contentBytes - position);
+      const wanted = Math.min(READ_BYTES.value, contentBytes - position);
       const count = await this.#file.read(block, 0, wanted, position);
       if (count === 0) throw new RestoreError(`${this.path} was truncated while it was read`);
       hash.update(block.subarray(0, count));

@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
   createMessage,
@@ -14,9 +15,17 @@ import { memoryBytesOf, type UnappliedBytes } from './unapplied-bytes.js';
  * A member that catches up or loads a snapshot gets entries faster than it applies them. They stay in memory until they are
  * applied and durable, and a start reads them all.
  */
-export const MAX_UNAPPLIED_BYTES = memoryLimitBytes(1024 * 1024 * 1024, 1 / 32);
+export const MAX_UNAPPLIED_BYTES = knob(
+  'append-gate.MAX_UNAPPLIED_BYTES',
+  memoryLimitBytes(1024 * 1024 * 1024, 1 / 32),
+  [5000, 100_000],
+);
 /** Twice what Node reads from a socket before a pause can take effect. */
-export const MAX_WAITING_APPEND_BYTES = 4 * 1024 * 1024;
+export const MAX_WAITING_APPEND_BYTES = knob(
+  'append-gate.MAX_WAITING_APPEND_BYTES',
+  4 * 1024 * 1024,
+  [200, 1000, 4000],
+);
 
 export interface AppendGateOptions {
   /** See {@link MAX_UNAPPLIED_BYTES}. */
@@ -67,8 +76,8 @@ export class AppendGate {
   #dropped: Pick<Message, 'index' | 'logTerm'> | undefined;
 
   constructor(options: AppendGateOptions, dependencies: AppendGateDependencies) {
-    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES;
-    this.#maxWaitingBytes = Math.min(MAX_WAITING_APPEND_BYTES, this.#maxUnappliedBytes);
+    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES.value;
+    this.#maxWaitingBytes = Math.min(MAX_WAITING_APPEND_BYTES.value, this.#maxUnappliedBytes);
     this.#dependencies = dependencies;
   }
 

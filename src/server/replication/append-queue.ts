@@ -1,4 +1,5 @@
 import { checks, invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import {
   type Entry,
   type HardState,
@@ -15,7 +16,11 @@ import type { DurableLog } from './durable-log.js';
 import type { UnappliedBytes } from './unapplied-bytes.js';
 
 /** Further writes wait while this much is queued in the WAL, which fails at 128 MiB. */
-const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
+const MAX_WAL_PENDING_BYTES = knob(
+  'append-queue.MAX_WAL_PENDING_BYTES',
+  64 * 1024 * 1024,
+  [0, 200, 4000],
+);
 
 export interface AppendQueueOptions {
   readonly memberId: NodeId;
@@ -134,7 +139,8 @@ export class AppendQueue {
 
   /** Its queue is full, or a snapshot has to be written first. */
   get #isWalBusy(): boolean {
-    if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
+    // Only the end of an append starts the next. What needs no sync leaves the WAL's queue without a word.
+    if (this.#writingCount > 0 && this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES.value) return true;
     return this.#installing !== undefined && this.#loading === undefined;
   }
 

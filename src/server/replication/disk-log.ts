@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import {
   type Entry,
@@ -10,11 +11,11 @@ import {
 import type { LogPiece, Wal } from '../../storage/wal/index.js';
 
 /** Bytes per read: about ten milliseconds of work, spread over several turns. */
-export const PIECE_BYTES = 2 << 20;
+export const PIECE_BYTES = knob('disk-log.PIECE_BYTES', 2 << 20, [1, 1000]);
 /** This many lagging members can be served at once without evicting each other's cached entries. */
-export const MAX_PIECES = 6;
+export const MAX_PIECES = knob('disk-log.MAX_PIECES', 6, [2]);
 /** The cache is emptied when nothing was read for this long. */
-const KEEP_MS = 10_000;
+const KEEP_MS = knob('disk-log.KEEP_MS', 10_000, [50]);
 
 export interface DiskLogDependencies {
   readonly storage: MemoryStorage;
@@ -56,7 +57,7 @@ export class DiskLog implements EvictedEntries {
         start + fittingCount(entries, start, entries.length, maxSizeBytes),
       );
     }
-    if (this.#reads.size < MAX_PIECES) void this.#load(low);
+    if (this.#reads.size < MAX_PIECES.value) void this.#load(low);
     return undefined;
   }
 
@@ -98,11 +99,11 @@ export class DiskLog implements EvictedEntries {
     const { storage, wal, clock } = this.#dependencies;
     const before = this.#pieces.find(({ entries }) => entries.at(-1)?.index === first - 1);
     const termOf = (index: number): number | undefined => storage.term(index);
-    const request = { first, last, limitBytes: PIECE_BYTES, termOf };
+    const request = { first, last, limitBytes: PIECE_BYTES.value, termOf };
     const { entries, next } = await wal.readPiece(request, before?.next);
-    const others = this.#pieces.filter((piece) => piece !== before).slice(1 - MAX_PIECES);
+    const others = this.#pieces.filter((piece) => piece !== before).slice(1 - MAX_PIECES.value);
     this.#pieces = [...others, { entries, next }];
     this.#cancelExpiry?.();
-    this.#cancelExpiry = clock.setTimeout(() => this.#pieces.splice(0), KEEP_MS);
+    this.#cancelExpiry = clock.setTimeout(() => this.#pieces.splice(0), KEEP_MS.value);
   }
 }

@@ -1,5 +1,6 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import { asError, EtcdError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Scope } from '../../base/scope.js';
 import {
   encodeInternalRequest,
@@ -27,11 +28,11 @@ export const MAX_UNAPPLIED_ENTRIES = 5000;
  */
 const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
-export const MAX_BATCH_BYTES = 16 * 1024 * 1024;
+export const MAX_BATCH_BYTES = knob('proposals.MAX_BATCH_BYTES', 16 * 1024 * 1024, [1, 200, 4000]);
 /** A busy leader spreads its waiting requests over about this many batches. */
 export const BATCHES_IN_FLIGHT = 8;
 /** How long a batch may grow for that. After a burst, no further request may come. */
-export const MAX_COLLECTING_MS = 5;
+export const MAX_COLLECTING_MS = knob('proposals.MAX_COLLECTING_MS', 5, [0]);
 /** How often to look for requests that have timed out. */
 const TIMEOUT_SWEEP_MS = 250;
 
@@ -219,7 +220,7 @@ export class Proposals {
     this.#isFlushScheduled = false;
     if (this.#shouldCollect) {
       const { scope } = this.#dependencies;
-      this.#cancelCollecting ??= scope.setTimeout(() => this.#propose(), MAX_COLLECTING_MS);
+      this.#cancelCollecting ??= scope.setTimeout(() => this.#propose(), MAX_COLLECTING_MS.value);
     } else this.#propose();
   }
 
@@ -433,7 +434,7 @@ function nextBatch(requests: readonly PendingRequest[]): Uint8Array[] {
   const batch: Uint8Array[] = [];
   let sizeBytes = 0;
   for (const { entry } of requests) {
-    if (batch.length > 0 && sizeBytes + entry.length > MAX_BATCH_BYTES) break;
+    if (batch.length > 0 && sizeBytes + entry.length > MAX_BATCH_BYTES.value) break;
     sizeBytes += entry.length;
     batch.push(entry);
   }

@@ -1,4 +1,5 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
 import type { ConfState } from '../../raft/index.js';
@@ -48,11 +49,11 @@ export interface ConvertDependencies {
 /** A small cache is enough: the new store is written once and closed without being read. */
 const CACHE_BYTES = 1 << 20;
 /** The store is useless until it is complete, so commits are rare. */
-const BATCH_LIMIT = 100_000;
-const MAX_UNFLUSHED_BYTES = 1 << 20;
+const BATCH_LIMIT = knob('convert.BATCH_LIMIT', 100_000, [2]);
+const MAX_UNFLUSHED_BYTES = knob('convert.MAX_UNFLUSHED_BYTES', 1 << 20, [200, 1000, 4000]);
 
 /** About a millisecond of work. */
-const PAIRS_PER_TURN = 500;
+const PAIRS_PER_TURN = knob('convert.PAIRS_PER_TURN', 500, [1, 7]);
 
 const isBucketName = (name: string): name is BucketName =>
   BUCKET_NAMES.some((known) => known === name);
@@ -77,8 +78,8 @@ export async function convertDatabase(
       {
         path: directory,
         cacheSizeBytes: CACHE_BYTES,
-        batchLimit: BATCH_LIMIT,
-        maxUnflushedBytes: MAX_UNFLUSHED_BYTES,
+        batchLimit: BATCH_LIMIT.value,
+        maxUnflushedBytes: MAX_UNFLUSHED_BYTES.value,
       },
       { clock, logger, disk },
     );
@@ -155,7 +156,7 @@ async function copyBucket(
   { clock, signal, checkRecord, takeRoom, onProgress }: ConvertDependencies,
 ): Promise<void> {
   const { backend, meta } = target;
-  let untilPause = PAIRS_PER_TURN;
+  let untilPause = PAIRS_PER_TURN.value;
   for await (const batch of bucket.scan()) {
     await takeRoom?.(batch.reduce((sum, [key, value]) => sum + key.length + value.length, 0));
     signal?.throwIfAborted();
@@ -173,6 +174,6 @@ async function copyBucket(
     if (untilPause > 0) continue;
     // Pages that were read ahead arrive without a pause, so pause explicitly.
     await nextTurn(clock);
-    untilPause = PAIRS_PER_TURN;
+    untilPause = PAIRS_PER_TURN.value;
   }
 }

@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, type Scope } from '../../base/scope.js';
 import type { RaftTransport } from '../../peer/index.js';
@@ -13,7 +14,7 @@ import type { LogHolds } from './log-holds.js';
 import type { PeerFormats } from './peer-formats.js';
 
 /** Each snapshot needs a view that keeps deleted records on disk, and reads the whole database. */
-export const MAX_CONCURRENT = 2;
+export const MAX_CONCURRENT = knob('outgoing-snapshots.MAX_CONCURRENT', 2, [1]);
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
@@ -62,7 +63,7 @@ export class OutgoingSnapshots {
    */
   send(message: Message): void {
     const { reportSnapshot, logger, transport } = this.#dependencies;
-    const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT;
+    const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT.value;
     if (isBusy || this.#dependencies.scope.isClosed) {
       // Report it later, because Raft is still processing its current step.
       queueMicrotask(() => reportSnapshot(message.to, false));

@@ -1,4 +1,5 @@
 import type { AuthState } from '../../auth/index.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import type { Scope } from '../../base/scope.js';
@@ -14,7 +15,7 @@ import { type Backend, DATA_FORMAT } from '../../storage/backend/index.js';
 import { confStateJson } from '../state/conf-state.js';
 import { DatabaseSnapshot, FileSnapshot, includesMember, type SentState } from './index.js';
 
-const PIECE_BYTES = 4 << 20;
+const PIECE_BYTES = knob('state-donor.PIECE_BYTES', 4 << 20, [1, 4000]);
 /** A frozen state keeps deleted records on disk. */
 export const IDLE_MS = 30_000;
 
@@ -98,7 +99,7 @@ export class StateDonor {
       throw refusal('busy', 'no such transfer');
     return await this.#alone(async () => {
       const blocks: Buffer[] = [];
-      while (transfer.offset - offset < PIECE_BYTES) {
+      while (transfer.offset - offset < PIECE_BYTES.value) {
         const next = await transfer.blocks.next();
         if (next.done === true) break;
         // The buffer of a block may be used again for the next one.

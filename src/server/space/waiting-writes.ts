@@ -88,7 +88,8 @@ export class WaitingWrites implements WriteRoom {
         write.refuse?.(new EtcdError('Timeout'));
         continue;
       }
-      const verdict = batchBytes < MAX_BATCH_BYTES ? this.#decide(write.cost, reason) : 'wait';
+      const verdict =
+        batchBytes < MAX_BATCH_BYTES.value ? this.#decide(write.cost, reason) : 'wait';
       if (verdict === 'go' || (verdict === 'full' && this.#isLeftToLog(write))) {
         const sizeBytes = driver.isLeader ? write.cost.sizeBytes : 0;
         room.promise(sizeBytes);

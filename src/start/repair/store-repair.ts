@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { DamageError } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import { memberLayoutOf } from '../../base/layout.js';
 import type { Entry } from '../../raft/index.js';
 import { Replay } from '../../recovery/backup/replay.js';
@@ -19,7 +20,7 @@ import { copyFromPeer } from './from-peer.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
 /** At most this much of the WAL is in memory at a time. */
-const REPLAYED_BYTES = 32 << 20;
+const REPLAYED_BYTES = knob('store-repair.REPLAYED_BYTES', 32 << 20, [1, 1000]);
 
 /**
  * Replaces a damaged or missing store while the member is closed. Its log and vote stay, so it keeps
@@ -119,7 +120,7 @@ export class StoreRepair {
       for await (const entries of following ?? []) await apply(entries);
       invariant(replay.index >= this.#log.reachIndex, 'the log continues the copy');
       while (replay.index < last) {
-        const range = { first: replay.index + 1, last, limitBytes: REPLAYED_BYTES };
+        const range = { first: replay.index + 1, last, limitBytes: REPLAYED_BYTES.value };
         const entries = await readEntries(disk, layout.walDirectory, range);
         if (entries === undefined)
           throw new WalDirectoryError(`wal: entry ${range.first} cannot be read`);

@@ -3,7 +3,9 @@
  * verified on every way out. Two totals show records that have vanished or returned: the number of those in the key
  * bucket, and the combined checksums of all other buckets.
  */
+
 import { errorText } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import {
   BUCKET_NAMES,
   BUCKET_PREFIXES,
@@ -42,7 +44,7 @@ export const CHECKSUM_BYTES = 4;
 const MAX_REVISION_KEY_BYTES = 19;
 
 /** Larger values get a buffer of their own. */
-const SCRATCH_BYTES = 256 << 10;
+const SCRATCH_BYTES = knob('checked-database.SCRATCH_BYTES', 256 << 10, [50]);
 /** Matches LevelDB's errors for damaged files, but not those for a lack of handles or space. */
 const DAMAGE_TEXT =
   /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
@@ -58,7 +60,7 @@ export class CheckedDatabase implements KeyValueStore {
   /** For work on whole tables. Records are read and written only through this class. */
   readonly inner: SplitDatabase;
   readonly #checksums = new RecordChecksums();
-  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES.value);
   /** The value of {@link NEWEST_KEY} for the open batch. */
   readonly #newest = Buffer.alloc(CHECKSUM_BYTES + MAX_REVISION_KEY_BYTES);
   #sum = 0;
@@ -245,7 +247,7 @@ export class CheckedDatabase implements KeyValueStore {
   /** Valid until the next call. */
   #withChecksum(key: Buffer, value: Buffer): Buffer {
     const end = HEADER_BYTES + value.length;
-    const target = end <= SCRATCH_BYTES ? this.#scratch : Buffer.allocUnsafeSlow(end);
+    const target = end <= SCRATCH_BYTES.value ? this.#scratch : Buffer.allocUnsafeSlow(end);
     target.set(value, HEADER_BYTES);
     this.#checksums.write(key[0] as number, key, 1, target, end);
     return target.subarray(0, end);

@@ -1,9 +1,10 @@
+import { knob } from '../../base/knob.js';
 import { compareKeys, type RecordVisitor } from './leveldb/index.js';
 
 /** A change copies and stores one chunk, which has about 200 revisions at most. */
-const MAX_CHUNK_BYTES = 4096;
+const MAX_CHUNK_BYTES = knob('deleted-keys.MAX_CHUNK_BYTES', 4096, [64, 200]);
 export const LENGTH_BYTES = 2;
-const KEYS_PER_CHANGE = 1000;
+const KEYS_PER_CHANGE = knob('deleted-keys.KEYS_PER_CHANGE', 1000, [1, 5]);
 
 /** A key as a latin1 string, and whether it joins the set or leaves it. */
 export type KeyChange = readonly [key: string, isDeleted: boolean];
@@ -142,7 +143,7 @@ export class KeyCollector {
   }
 
   add(key: Buffer): void {
-    if (this.#waiting.add(key.toString('latin1')).size >= KEYS_PER_CHANGE) this.finish();
+    if (this.#waiting.add(key.toString('latin1')).size >= KEYS_PER_CHANGE.value) this.finish();
   }
 
   finish(): DeletedKeys {
@@ -164,7 +165,7 @@ export const firstKeyOf = (chunk: Uint8Array): Buffer => keyAt(chunk, 0);
 class ChunkEdit {
   readonly #source: Uint8Array;
   #offset = 0;
-  #target = Buffer.allocUnsafe(MAX_CHUNK_BYTES);
+  #target = Buffer.allocUnsafe(MAX_CHUNK_BYTES.value);
   #length = 0;
 
   constructor(source: Uint8Array) {
@@ -187,7 +188,7 @@ class ChunkEdit {
   finish(): Uint8Array[] {
     this.#append(this.#source.subarray(this.#offset));
     const bytes = this.#target.subarray(0, this.#length);
-    const shareBytes = bytes.length / Math.ceil(bytes.length / MAX_CHUNK_BYTES);
+    const shareBytes = bytes.length / Math.ceil(bytes.length / MAX_CHUNK_BYTES.value);
     const chunks: Uint8Array[] = [];
     for (let start = 0, end = 0; start < bytes.length; start = end) {
       while (end < bytes.length && end - start < shareBytes) end = endOf(bytes, end);

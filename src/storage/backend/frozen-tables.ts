@@ -10,6 +10,7 @@
 
 import { join } from 'node:path';
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import { type Disk, hasCode, promised } from '../disk.js';
 import type { BucketName } from './buckets.js';
 import { DeletedKeys } from './deleted-keys.js';
@@ -35,7 +36,7 @@ import { contentOf, fileOf, type StoreFile } from './store-files.js';
 const DIRECTORY_PREFIX = 'frozen-';
 /** How often the links are recreated because LevelDB has merged tables meanwhile. */
 const MAX_ATTEMPTS = 100;
-const LINKS_AT_ONCE = 32;
+const LINKS_AT_ONCE = knob('frozen-tables.LINKS_AT_ONCE', 32, [1]);
 
 /** A frozen state whose records are all in table files. */
 export class FrozenTables implements FrozenFiles {
@@ -234,8 +235,8 @@ async function linkTables(
     const names = files.levels.flat().map(tableName);
     const missing = names.filter((name) => !linked.has(name));
     try {
-      for (let at = 0; at < missing.length; at += LINKS_AT_ONCE) {
-        const group = missing.slice(at, at + LINKS_AT_ONCE);
+      for (let at = 0; at < missing.length; at += LINKS_AT_ONCE.value) {
+        const group = missing.slice(at, at + LINKS_AT_ONCE.value);
         const links = group.map(async (name) => {
           await manifest.disk.link(join(manifest.path, name), join(directory, name));
           linked.add(name);

@@ -1,4 +1,5 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import { type Disk, promised } from '../disk.js';
 import { withRoom } from '../with-room.js';
 import { writeBlocks } from '../write-blocks.js';
@@ -9,7 +10,7 @@ import { verifyTable, verifyTableBytes } from './leveldb/index.js';
  */
 export const BUFFERS = 3;
 /** A table ends a little after 8 MiB at most, unless it holds one huge batch. */
-export const MAX_BUFFERED_BYTES = 12 << 20;
+export const MAX_BUFFERED_BYTES = knob('incoming-files.MAX_BUFFERED_BYTES', 12 << 20, [1000]);
 
 export interface IncomingFilesDependencies {
   readonly disk: Disk;
@@ -46,7 +47,7 @@ export class IncomingFiles {
    * @throws BackendCorruptError for a damaged table; the disk's errors, also of an earlier file
    */
   async add(path: string, sizeBytes: number, content: AsyncIterable<Buffer>): Promise<void> {
-    if (sizeBytes > MAX_BUFFERED_BYTES) {
+    if (sizeBytes > MAX_BUFFERED_BYTES.value) {
       const file = await this.#disk.open(path, 'create');
       await writeBlocks(file, content).finally(() => file.close());
       if (isTable(path)) await verifyTable(this.#disk, path);

@@ -96,7 +96,7 @@ export function openView(store: LevelStore, range: StoreRange, reverse = false):
       ref: { value() {} },
       unref: { value() {} },
     });
-    const options = { ...range, reverse, highWaterMarkBytes: BATCH_BYTES };
+    const options = { ...range, reverse, highWaterMarkBytes: BATCH_BYTES.value };
     return store.iterator({ ...options, snapshot: uncounted });
   } finally {
     // This releases LevelDB's snapshot before it returns.

@@ -1,4 +1,5 @@
 /** Gives the metadata of data formats 0 to 2 a LevelDB of its own. */
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import {
   BUCKET_PREFIXES,
@@ -16,7 +17,7 @@ import { encodeNumber } from './numbers.js';
 import { RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange } from './scan.js';
 
-const RECORDS_PER_READ = 1000;
+const RECORDS_PER_READ = knob('migrate.RECORDS_PER_READ', 1000, [2]);
 
 /** A local record of earlier formats that has no use and no checksum. */
 const MARK_KEY = localKey('mark');
@@ -124,7 +125,7 @@ async function* recordsIn(database: Database, prefixes: number[]): AsyncGenerato
     const view = database.view(range);
     try {
       for (;;) {
-        const pairs = await view.nextv(RECORDS_PER_READ);
+        const pairs = await view.nextv(RECORDS_PER_READ.value);
         if (pairs.length === 0) break;
         yield pairs;
       }

@@ -1,4 +1,5 @@
 /** The last step of the migration from format 2: the metadata leaves the database of the revisions. */
+import { knob } from '../../base/knob.js';
 import { FORMAT_KEY } from './buckets.js';
 import type { Database, Table } from './database.js';
 import { assertRoom, isRevision } from './defragment.js';
@@ -13,9 +14,9 @@ const SIDES: readonly StoreRange[] = [
   { gte: FIRST_KEY, lt: KEY_BUCKET.gte },
   { gte: KEY_BUCKET.lt, lt: BEYOND_LAST_KEY },
 ];
-const KEYS_PER_READ = 1000;
+const KEYS_PER_READ = knob('old-metadata.KEYS_PER_READ', 1000, [2]);
 /** Their deletions fit into one memtable. */
-const KEYS_PER_STEP = 50_000;
+const KEYS_PER_STEP = knob('old-metadata.KEYS_PER_STEP', 50_000, [3]);
 
 /**
  * Deletes the originals of the metadata. The tables show whether that is needed, so it can be interrupted at any point.
@@ -35,10 +36,11 @@ export async function removeOldMetadata(database: SplitDatabase): Promise<void> 
   for (const side of SIDES) {
     for (let { gte } = side; !gte.equals(side.lt); ) {
       const keys = await firstKeys(revisions, { gte, lt: side.lt });
-      const lt = keys[KEYS_PER_STEP] ?? side.lt;
+      const lt = keys[KEYS_PER_STEP.value] ?? side.lt;
       await assertRoom(revisions, { gte, lt });
       await database.rewrite(revisions, { gte, lt }, (batch) => {
-        for (const key of keys.slice(0, KEYS_PER_STEP)) if (!key.equals(FORMAT_KEY)) batch.del(key);
+        for (const key of keys.slice(0, KEYS_PER_STEP.value))
+          if (!key.equals(FORMAT_KEY)) batch.del(key);
       });
       gte = lt;
     }
@@ -50,8 +52,8 @@ async function firstKeys(part: Database, range: StoreRange): Promise<Buffer[]> {
   const keys: Buffer[] = [];
   const view = part.view(range);
   try {
-    while (keys.length <= KEYS_PER_STEP) {
-      const pairs = await view.nextv(KEYS_PER_READ);
+    while (keys.length <= KEYS_PER_STEP.value) {
+      const pairs = await view.nextv(KEYS_PER_READ.value);
       if (pairs.length === 0) break;
       for (const [key] of pairs) keys.push(key);
     }

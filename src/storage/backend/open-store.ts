@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
@@ -35,22 +36,33 @@ export interface BackendOptions {
 
 const DEFAULT_BATCH_INTERVAL_MS = 100;
 const DEFAULT_BATCH_LIMIT = 10_000;
-const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
-const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
-export const DEFAULT_LIST_LIMIT_BYTES = memoryLimitBytes(32 << 20, 1 / 64);
+const DEFAULT_CACHE_BYTES = knob(
+  'open-store.DEFAULT_CACHE_BYTES',
+  memoryLimitBytes(32 << 20, 1 / 32),
+  [4096],
+);
+const DEFAULT_MAX_UNFLUSHED_BYTES = knob(
+  'open-store.DEFAULT_MAX_UNFLUSHED_BYTES',
+  memoryLimitBytes(64 << 20, 1 / 16),
+  [200, 1000, 4000],
+);
+export const DEFAULT_LIST_LIMIT_BYTES = knob(
+  'open-store.DEFAULT_LIST_LIMIT_BYTES',
+  memoryLimitBytes(32 << 20, 1 / 64),
+  [100, 2000],
+);
+const COMMIT_BYTES = knob('open-store.COMMIT_BYTES', 64 << 20, [2000]);
 /** How often to look at the size of the manifests, while the store is in use. */
 const MANIFEST_CHECK_INTERVAL_MS = 1000;
 /**
  * Each memtable becomes a table that is never merged, so a larger one saves no work, only files. At most two are in
  * memory, and in the logs that the next start reads.
  */
-export const MEMTABLE_BYTES = 4 << 20;
-export const METADATA_MEMORY_BYTES = 1 << 20;
-/** The soak ages LevelDB with the smallest memtables that it accepts. */
-const SMALL_MEMTABLE_BYTES = process.env.KVORUM_SMALL_TABLES === '1' ? 64 << 10 : undefined;
+export const MEMTABLE_BYTES = knob('open-store.MEMTABLE_BYTES', 4 << 20, [64 << 10]);
+export const METADATA_MEMORY_BYTES = knob('open-store.METADATA_MEMORY_BYTES', 1 << 20, [64 << 10]);
 
 export const listLimitOf = (options: BackendOptions): number =>
-  options.listLimitBytes ?? DEFAULT_LIST_LIMIT_BYTES;
+  options.listLimitBytes ?? DEFAULT_LIST_LIMIT_BYTES.value;
 
 /** By default 5 s, 20,000 records or 64 MiB. */
 export function commitLimitsOf({
@@ -60,7 +72,7 @@ export function commitLimitsOf({
   return {
     intervalMs: 50 * Math.min(batchIntervalMs, DEFAULT_BATCH_INTERVAL_MS),
     records: 2 * batchLimit,
-    sizeBytes: 64 << 20,
+    sizeBytes: COMMIT_BYTES.value,
   };
 }
 
@@ -69,7 +81,7 @@ export async function openDatabase(
   options: BackendOptions,
   dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
 ): Promise<CheckedDatabase> {
-  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES, manifestGrowthBytes } = options;
+  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES.value, manifestGrowthBytes } = options;
   const { disk } = dependencies;
   await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
@@ -78,14 +90,14 @@ export async function openDatabase(
       ? {
           path,
           cacheSizeBytes,
-          memtableBytes: SMALL_MEMTABLE_BYTES ?? MEMTABLE_BYTES,
+          memtableBytes: MEMTABLE_BYTES.value,
           manifestGrowthBytes,
           keepsTablesApart: true,
         }
       : {
           path: directory,
-          cacheSizeBytes: METADATA_MEMORY_BYTES,
-          memtableBytes: SMALL_MEMTABLE_BYTES ?? METADATA_MEMORY_BYTES,
+          cacheSizeBytes: METADATA_MEMORY_BYTES.value,
+          memtableBytes: METADATA_MEMORY_BYTES.value,
           tableBytes: METADATA_TABLE_BYTES,
           manifestGrowthBytes,
         };
@@ -123,7 +135,7 @@ export class OpenStore {
       {
         batchIntervalMs: options.batchIntervalMs ?? DEFAULT_BATCH_INTERVAL_MS,
         batchLimit: options.batchLimit ?? DEFAULT_BATCH_LIMIT,
-        maxUnflushedBytes: options.maxUnflushedBytes ?? DEFAULT_MAX_UNFLUSHED_BYTES,
+        maxUnflushedBytes: options.maxUnflushedBytes ?? DEFAULT_MAX_UNFLUSHED_BYTES.value,
       },
       {
         ...dependencies,

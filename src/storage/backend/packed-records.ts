@@ -1,5 +1,7 @@
+import { knob } from '../../base/knob.js';
+
 /** A larger value stays in its own Buffer: copying it would take more memory than that saves. */
-const MAX_COPIED_BYTES = 256;
+const MAX_COPIED_BYTES = knob('packed-records.MAX_COPIED_BYTES', 256, [30]);
 /** Takes the place of a value that was copied. */
 const COPIED = Buffer.alloc(0);
 
@@ -92,5 +94,5 @@ export class PackedRecords {
 }
 
 function isSmall(value: Buffer | undefined): value is Buffer {
-  return value !== undefined && value.length <= MAX_COPIED_BYTES;
+  return value !== undefined && value.length <= MAX_COPIED_BYTES.value;
 }

@@ -1,5 +1,7 @@
 /** What one batch of a `SplitDatabase` changes in the revisions, and in their list of deleted keys. */
+
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { RevisionSet } from './commit-records.js';
 import type { Database } from './database.js';
 import { type DeletedKeys, KeyCollector, keysOf } from './deleted-keys.js';
@@ -10,10 +12,10 @@ import { compareKeys } from './leveldb/index.js';
  * LevelDB never splits a batch, so a large one becomes one table, and a start needs three times its size in memory.
  * The metadata decides which revisions count, so they can be written in parts.
  */
-export const PART_BYTES = 2 << 20;
+export const PART_BYTES = knob('revision-batch.PART_BYTES', 2 << 20, [1, 1000]);
 /** What LevelDB adds to a record. */
 const RECORD_OVERHEAD_BYTES = 16;
-const CHUNKS_PER_TURN = 16;
+const CHUNKS_PER_TURN = knob('revision-batch.CHUNKS_PER_TURN', 16, [1]);
 
 export class RevisionBatch {
   /** The greatest key, of this batch or before it. */
@@ -53,7 +55,7 @@ export class RevisionBatch {
     }
     if (this.#roomBytes <= 0) {
       this.#parts.push(this.#revisions.batch());
-      this.#roomBytes = PART_BYTES;
+      this.#roomBytes = PART_BYTES.value;
     }
     (this.#parts.at(-1) as StoreBatch).put(key, value);
     this.#roomBytes -= key.length + value.length + RECORD_OVERHEAD_BYTES;
@@ -69,7 +71,7 @@ export class RevisionBatch {
     let changed = deleted;
     for (const [at, chunk] of this.#restored?.finish().chunks.entries() ?? []) {
       changed = changed.changed([...keysOf(chunk)].map((key) => [key.toString('latin1'), false]));
-      if ((at + 1) % CHUNKS_PER_TURN === 0) await nextTurn(clock);
+      if ((at + 1) % CHUNKS_PER_TURN.value === 0) await nextTurn(clock);
     }
     return changed.changed([...this.#listed].sort(([a], [b]) => (a < b ? -1 : 1)));
   }

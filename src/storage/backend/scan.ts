@@ -1,4 +1,5 @@
 /** Reads ranges of the store on a consistent view. */
+import { knob } from '../../base/knob.js';
 import type { BucketName } from './buckets.js';
 import { BUCKET_PREFIXES } from './buckets.js';
 import type { KeyValueStore, StoreRange, StoreView } from './key-value-store.js';
@@ -23,8 +24,8 @@ export interface ScanRange {
  * 168,000 records/s with the default of 16 KiB, 330,000 with 1,000 records or 1 MiB. Larger batches are
  * slightly faster but block the event loop for more than 3 ms.
  */
-export const BATCH_PAIRS = 1000;
-export const BATCH_BYTES = 1 << 20;
+export const BATCH_PAIRS = knob('scan.BATCH_PAIRS', 1000, [1, 3, 10]);
+export const BATCH_BYTES = knob('scan.BATCH_BYTES', 1 << 20, [200]);
 
 /** The last log entry that a snapshot contains. */
 export interface SnapshotPosition {
@@ -135,7 +136,7 @@ export class BackendView implements SnapshotPosition {
     return records.length > 1 ? records.slice(1) : this.#read(part);
   }
 
-  async #read({ records }: Part, pairs = BATCH_PAIRS): Promise<[Buffer, Buffer][]> {
+  async #read({ records }: Part, pairs = BATCH_PAIRS.value): Promise<[Buffer, Buffer][]> {
     try {
       if (this.#ended === undefined) return await records.nextv(pairs);
     } catch (error) {
@@ -201,7 +202,7 @@ export function prefixedRange(bucket: BucketName, range: ScanRange = {}): StoreR
 }
 
 /** Longer keys get a new buffer instead of a reused one. */
-const MAX_REUSED_BYTES = 256;
+const MAX_REUSED_BYTES = knob('scan.MAX_REUSED_BYTES', 256, [8]);
 
 /**
  * Adds the bucket's prefix to keys. There is one reused buffer per length, which is safe because LevelDB's
@@ -216,7 +217,7 @@ export class PrefixedKeys {
     let prefixed = this.#buffers[length];
     if (prefixed === undefined) {
       prefixed = Buffer.alloc(length);
-      if (length <= MAX_REUSED_BYTES) this.#buffers[length] = prefixed;
+      if (length <= MAX_REUSED_BYTES.value) this.#buffers[length] = prefixed;
     }
     prefixed[0] = prefix;
     prefixed.set(key, 1);

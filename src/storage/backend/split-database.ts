@@ -1,4 +1,5 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { BUCKET_PREFIXES } from './buckets.js';
 import { CommitRecords, NO_REVISION } from './commit-records.js';
@@ -33,9 +34,9 @@ export interface SplitDependencies {
 }
 
 /** So many deletions fit into one memtable. Writes wait for about a tenth of a second. */
-const PURGE_RECORDS = 50_000;
+const PURGE_RECORDS = knob('split-database.PURGE_RECORDS', 50_000, [2, 20]);
 const PURGE_RECORDS_PER_MS = 500;
-const RECORDS_PER_TURN = 1000;
+const RECORDS_PER_TURN = knob('split-database.RECORDS_PER_TURN', 1000, [1, 5]);
 
 /** What a batch changes. */
 interface Changes {
@@ -252,7 +253,7 @@ export class SplitDatabase implements KeyValueStore {
     for (const [name, value] of this.#uncommitted) {
       if (value === undefined) batch.del(Buffer.from(name, 'latin1'));
       else batch.put(Buffer.from(name, 'latin1'), value);
-      if (++records % RECORDS_PER_TURN === 0) await nextTurn(this.#clock);
+      if (++records % RECORDS_PER_TURN.value === 0) await nextTurn(this.#clock);
     }
     await batch.write();
     this.#uncommitted.clear();
@@ -296,8 +297,8 @@ export class SplitDatabase implements KeyValueStore {
       for (const key of this.#deletedIn(range)) {
         batch.del(Buffer.concat([KEY_BUCKET.gte, key]));
         purged.push([key.toString('latin1'), false]);
-        if (++count === PURGE_RECORDS) break;
-        if (purged.length < RECORDS_PER_TURN) continue;
+        if (++count === PURGE_RECORDS.value) break;
+        if (purged.length < RECORDS_PER_TURN.value) continue;
         deleted = deleted.changed(purged);
         purged = [];
         if (count < turnEnd) continue;
@@ -311,7 +312,7 @@ export class SplitDatabase implements KeyValueStore {
       this.#deleted = deleted.changed(purged);
       this.#uncommittedRecords++;
       this.#commitLater();
-      return count < PURGE_RECORDS;
+      return count < PURGE_RECORDS.value;
     });
   }
 

@@ -11,8 +11,8 @@ export function* putsAfter(
   for (const buffer of buffers) {
     for (let at = 0; at < buffer.recordCount; ) {
       const batch: [Buffer, Buffer][] = [];
-      const end = Math.min(buffer.recordCount, at + BATCH_PAIRS);
-      for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES; at++) {
+      const end = Math.min(buffer.recordCount, at + BATCH_PAIRS.value);
+      for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES.value; at++) {
         const { prefix, key, value } = buffer.at(at);
         if (prefix !== BUCKET_PREFIXES.key || value === undefined) continue;
         const isInRange = !(gte && key.compare(gte) < 0) && !(lt && key.compare(lt) >= 0);

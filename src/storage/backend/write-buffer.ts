@@ -1,4 +1,5 @@
 /** Records that wait to be written to LevelDB, in groups that must become durable together. */
+import { knob } from '../../base/knob.js';
 import { type BufferedRecord, PackedRecords } from './packed-records.js';
 
 /** Overhead per record in memory: object headers, and LevelDB's own. */
@@ -16,14 +17,14 @@ export interface StorePosition {
 }
 
 /** Passing a record to LevelDB takes 1 to 2 µs, so a slice takes a few milliseconds at most. */
-export const SLICE_RECORDS = 1000;
-const SLICE_BYTES = 1 << 20;
+export const SLICE_RECORDS = knob('write-buffer.SLICE_RECORDS', 1000, [1, 5]);
+const SLICE_BYTES = knob('write-buffer.SLICE_BYTES', 1 << 20, [200]);
 
 /**
  * When there are so many new records, they are packed, which takes 2 ms. Only a very large entry or a slow disk
  * lets so many wait.
  */
-const RECORDS_PER_PACK = 8192;
+const RECORDS_PER_PACK = knob('write-buffer.RECORDS_PER_PACK', 8192, [2, 5]);
 
 /** One or more complete groups that are written as one atomic batch. */
 export interface Slice {
@@ -107,7 +108,7 @@ export class WriteBuffer {
   }
 
   add(prefix: number, key: Buffer, value: Buffer | undefined): void {
-    if (this.#keys.length === RECORDS_PER_PACK) this.#pack();
+    if (this.#keys.length === RECORDS_PER_PACK.value) this.#pack();
     this.#prefixes.push(prefix);
     this.#keys.push(key);
     this.#values.push(value);
@@ -147,8 +148,8 @@ export class WriteBuffer {
     this.#liveBytes = liveBytes;
     this.#hasUnsealed = true;
     const isLarge =
-      this.#closedRecords - this.#slicesEnd >= SLICE_RECORDS ||
-      this.sizeBytes - this.#slicesBytes >= SLICE_BYTES;
+      this.#closedRecords - this.#slicesEnd >= SLICE_RECORDS.value ||
+      this.sizeBytes - this.#slicesBytes >= SLICE_BYTES.value;
     return isLarge ? this.seal() : 0;
   }
 

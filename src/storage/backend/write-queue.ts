@@ -5,6 +5,7 @@
 
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
+import { knob } from '../../base/knob.js';
 import {
   BUCKET_PREFIXES,
   CONSISTENT_INDEX_KEY,
@@ -24,12 +25,12 @@ import { SLICE_RECORDS, WriteBuffer } from './write-buffer.js';
  * When this many records are waiting, they are written at once, whatever the configured limit. Writing them
  * costs the same now as later, but records that wait longer are copied repeatedly by the garbage collector.
  */
-const DUE_RECORDS = 2000;
+const DUE_RECORDS = knob('write-queue.DUE_RECORDS', 2000, [2, 20]);
 
 const META_PREFIX = BUCKET_PREFIXES.meta;
 
 /** LevelDB copies all data that it receives; this amount takes some milliseconds. */
-const TURN_BYTES = 8 << 20;
+const TURN_BYTES = knob('write-queue.TURN_BYTES', 8 << 20, [200]);
 
 export interface WriteQueueOptions {
   readonly batchIntervalMs: number;
@@ -319,7 +320,7 @@ export class WriteQueue {
   }
 
   get #isDue(): boolean {
-    const dueRecords = Math.min(this.#options.batchLimit, DUE_RECORDS);
+    const dueRecords = Math.min(this.#options.batchLimit, DUE_RECORDS.value);
     return this.#gathering.recordCount >= dueRecords || this.isFull;
   }
 
@@ -393,7 +394,7 @@ export class WriteQueue {
       else batch.put(prefixedKey, value);
       // A group is never split into several batches, but a large one is passed to LevelDB over several turns.
       turnBytes += value?.length ?? 0;
-      if (++turnRecords < SLICE_RECORDS && turnBytes < TURN_BYTES) continue;
+      if (++turnRecords < SLICE_RECORDS.value && turnBytes < TURN_BYTES.value) continue;
       turnRecords = 0;
       turnBytes = 0;
       await nextTurn(this.#dependencies.clock);

@@ -1,4 +1,5 @@
 /** Reads pages of a file by their number. */
+import { knob } from '../../base/knob.js';
 import type { DiskFile } from '../disk.js';
 import { BoltCorruptError } from './errors.js';
 import { META_PAGES, PageKind, readPageHeader } from './format.js';
@@ -19,7 +20,7 @@ export interface PageSourceOptions {
 }
 
 /** Bytes per read if pages are requested in the order of the file. */
-const READ_AHEAD_BYTES = 256 * 1024;
+const READ_AHEAD_BYTES = knob('page-source.READ_AHEAD_BYTES', 256 * 1024, [0, 8192]);
 /**
  * Branch pages lie between the leaves. Requests that skip at most this many pages still count as sequential.
  */
@@ -84,7 +85,7 @@ export class PageSource {
       (page >= this.#windowEnd && page <= this.#windowEnd + MAX_GAP_PAGES);
     this.#lastEnd = page + pages;
     if (!isInOrder) return this.#readPages(page, pages);
-    const wanted = Math.max(pages, Math.floor(READ_AHEAD_BYTES / pageSizeBytes));
+    const wanted = Math.max(pages, Math.floor(READ_AHEAD_BYTES.value / pageSizeBytes));
     const end = Math.min(page + wanted, pageCount);
     this.#window = await this.#readPages(page, end - page);
     this.#windowStart = page;

@@ -3,6 +3,7 @@
  * full, and a branch page is written after the last child for which it has room. Only one unfinished
  * page per level is kept in memory, however large the tree is.
  */
+import { knob } from '../../base/knob.js';
 import { withRoom } from '../with-room.js';
 import { BoltWriteError } from './errors.js';
 import {
@@ -54,7 +55,7 @@ const EMPTY_KEY = Buffer.alloc(0);
 
 /** The initial size of a leaf's buffer, and the size to which it is reduced after a large leaf. */
 const DATA_BYTES = PAGE_SIZE_BYTES;
-const MAX_KEPT_DATA_BYTES = 256 << 10;
+const MAX_KEPT_DATA_BYTES = knob('tree-packer.MAX_KEPT_DATA_BYTES', 256 << 10, [0]);
 
 /** Builds one tree: a bucket, or the root bucket with the buckets as elements. */
 export class TreePacker {
@@ -145,7 +146,8 @@ export class TreePacker {
     this.#firstKey = EMPTY_KEY;
     this.#lengths.length = 0;
     this.#dataBytes = 0;
-    if (this.#data.length > MAX_KEPT_DATA_BYTES) this.#data = Buffer.allocUnsafeSlow(DATA_BYTES);
+    if (this.#data.length > MAX_KEPT_DATA_BYTES.value)
+      this.#data = Buffer.allocUnsafeSlow(DATA_BYTES);
     this.#sizeBytes = PAGE_HEADER_BYTES;
     this.#hasPages = true;
   }

@@ -1,5 +1,6 @@
 /** Collects data that was appended to the WAL but not yet passed to the disk. */
 
+import { knob } from '../../base/knob.js';
 import type { Entry, HardState } from '../../raft/types.js';
 import type { WalError } from './errors.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
@@ -10,9 +11,9 @@ import type { WalSnapshot } from './wal-snapshot.js';
 import { encodeWalSnapshot } from './wal-snapshot.js';
 
 /** Buffers grow when the WAL is busy, and are then reused. */
-const INITIAL_BUFFER_BYTES = 1 << 16;
+const INITIAL_BUFFER_BYTES = knob('append-buffer.INITIAL_BUFFER_BYTES', 1 << 16, [64]);
 /** Larger buffers, caused by bursts, are not reused. */
-const MAX_KEPT_BUFFER_BYTES = 8 << 20;
+const MAX_KEPT_BUFFER_BYTES = knob('append-buffer.MAX_KEPT_BUFFER_BYTES', 8 << 20, [256]);
 const MAX_KEPT_BUFFERS = 2;
 
 /** Called with `null` when the data is durable, or with the error that ended the WAL. */
@@ -73,7 +74,10 @@ export class AppendBuffer {
     this.#directory = directory;
     this.segmentSizeBytes = segmentSizeBytes;
     this.#metadata = start.metadata;
-    this.#encoder = new RecordEncoder(start.crc, Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES));
+    this.#encoder = new RecordEncoder(
+      start.crc,
+      Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES.value),
+    );
     this.#segment = start.segment;
     this.#hardState = start.hardState;
     this.#lastIndex = start.lastIndex;
@@ -163,7 +167,7 @@ export class AppendBuffer {
   /** Returns all collected data for one write. The encoder continues with another buffer. */
   takeChunk(): Chunk {
     const length = this.#encoder.length;
-    const next = this.#spareBuffers.pop() ?? Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES);
+    const next = this.#spareBuffers.pop() ?? Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES.value);
     const chunk: Chunk = {
       bytes: this.#encoder.takeBuffer(next),
       length,
@@ -189,7 +193,7 @@ export class AppendBuffer {
 
   /** Reuses the buffer of a written chunk. */
   recycle(chunk: Chunk): void {
-    const small = chunk.bytes.length <= MAX_KEPT_BUFFER_BYTES;
+    const small = chunk.bytes.length <= MAX_KEPT_BUFFER_BYTES.value;
     if (small && this.#spareBuffers.length < MAX_KEPT_BUFFERS) this.#spareBuffers.push(chunk.bytes);
   }
 }

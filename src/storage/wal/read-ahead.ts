@@ -1,4 +1,5 @@
 /** Reads committed entries of a WAL in use, a piece at a time, for members that are behind. */
+import { knob } from '../../base/knob.js';
 import { ProtoReader } from '../../proto/wire.js';
 import type { Entry } from '../../raft/types.js';
 import type { Disk } from '../disk.js';
@@ -61,7 +62,7 @@ export async function readPiece(
 }
 
 /** The distance between remembered places: a reader skips at most this much before its first entry. */
-const MARK_DISTANCE_BYTES = 1 << 20;
+const MARK_DISTANCE_BYTES = knob('read-ahead.MARK_DISTANCE_BYTES', 1 << 20, [1, 1000]);
 
 /** Remembers for some entries where they are in the files, 60 for each segment. */
 export class EntryMarks {
@@ -74,7 +75,7 @@ export class EntryMarks {
     const index = entries[0]?.index;
     if (index === undefined) return;
     while ((this.#marks.at(-1)?.index ?? 0) >= index) this.#marks.pop();
-    if (this.#unmarkedBytes >= MARK_DISTANCE_BYTES) {
+    if (this.#unmarkedBytes >= MARK_DISTANCE_BYTES.value) {
       this.#marks.push({ index, place: buffer.place });
       this.#unmarkedBytes = 0;
     }

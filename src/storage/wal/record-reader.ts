@@ -1,5 +1,7 @@
 /** Reads records from segment files in large chunks, with a turn of the event loop in between. */
+
 import { crc32c } from '../../base/crc32c.js';
+import { knob } from '../../base/knob.js';
 import { ProtoReader, WireError } from '../../proto/wire.js';
 import type { Disk, DiskFile } from '../disk.js';
 import { WalCorruptError, WalTornError } from './errors.js';
@@ -10,7 +12,7 @@ import type { Segment } from './segments.js';
  * Bytes per read. With a checksum speed of 1 to 2 GB/s and some 100,000 records per 10 ms, a turn of the
  * event loop takes a few milliseconds.
  */
-const CHUNK_BYTES = 512 * 1024;
+const CHUNK_BYTES = knob('record-reader.CHUNK_BYTES', 512 * 1024, [512, 4096]);
 export const FRAME_BYTES = 8;
 const SECTOR_BYTES = 512;
 /** The first record of a segment, with its frame. */
@@ -278,7 +280,7 @@ class SegmentReader {
   async #fill(neededBytes: number): Promise<void> {
     const kept = this.#end - this.#start;
     const left = this.#fileBytes - this.offset;
-    const chunk = Buffer.allocUnsafeSlow(Math.max(Math.min(CHUNK_BYTES, left), neededBytes));
+    const chunk = Buffer.allocUnsafeSlow(Math.max(Math.min(CHUNK_BYTES.value, left), neededBytes));
     chunk.set(this.#chunk.subarray(this.#start, this.#end));
     this.#chunk = chunk;
     this.#start = 0;

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { readSocket } from '../../base/socket-input.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
@@ -14,7 +15,7 @@ import type { Http2Limits } from './limits.js';
 import { type MemoryBudget, MemoryShare } from './memory-budget.js';
 import { Output } from './output.js';
 import { ConnectionError, ErrorCode, MAX_STREAM_ID } from './protocol.js';
-import { Sender } from './sender.js';
+import { HIGH_WATER_BYTES, Sender } from './sender.js';
 import { Session } from './session.js';
 import { SlowReaders } from './slow-readers.js';
 import { StreamTable } from './stream-table.js';
@@ -58,17 +59,21 @@ export interface ConnectionDependencies {
 }
 
 /** While this much is waiting for the socket, no more data is read from the client. */
-const PAUSE_BYTES = 1024 * 1024;
+const PAUSE_BYTES = knob('connection.PAUSE_BYTES', 1024 * 1024, [200, 8000]);
+relate(
+  'responses alone do not keep a client from being read',
+  () => 2 * HIGH_WATER_BYTES.value <= PAUSE_BYTES.value,
+);
 /**
  * Limit of the data that a connection sends per turn of the event loop. A client that reads fast enough never
  * fills the socket, so one write would follow the other: 100 MB took 150 ms, during which no other client was
  * served.
  */
-const TURN_BYTES = 512 * 1024;
+const TURN_BYTES = knob('connection.TURN_BYTES', 512 * 1024, [100, 4000]);
 /** A connection whose writes are at least this large shares its turns with all others of that kind. */
-const LARGE_WRITE_BYTES = 64 * 1024;
+const LARGE_WRITE_BYTES = knob('connection.LARGE_WRITE_BYTES', 64 * 1024, [100]);
 /** For so many reads a connection counts as new: its preface, its acknowledgements and its first calls. */
-const FIRST_READS = 8;
+const FIRST_READS = knob('connection.FIRST_READS', 8, [1]);
 /** How long a client may take to close the connection after our last frame. */
 const LINGER_MS = 1000;
 /** How long a client may take to answer the ping after the first GOAWAY. */
@@ -104,8 +109,8 @@ export class Connection implements Flushable {
    * Whether the next write waits for a later turn, and the number of sent bytes at which this happens next.
    */
   #isYielding = false;
-  #yieldAtBytes = TURN_BYTES;
-  #firstReadsLeft = FIRST_READS;
+  #yieldAtBytes = TURN_BYTES.value;
+  #firstReadsLeft = FIRST_READS.value;
   /** Reads that wait in the pacer. */
   #waitingReads = 0;
   #hasReadSince = false;
@@ -288,7 +293,7 @@ export class Connection implements Flushable {
     this.flush();
     // The connection may still be in the queue; the later flush will find nothing to do.
     this.#willFlush = wasQueued;
-    if (this.#output.pendingBytes > PAUSE_BYTES && !this.#isPaused) {
+    if (this.#output.pendingBytes > PAUSE_BYTES.value && !this.#isPaused) {
       this.#isPaused = true;
       this.#socket.pause();
     }
@@ -307,10 +312,10 @@ export class Connection implements Flushable {
     const { clock, largeOutput, longAnswers } = this.#dependencies;
     const resume = (): void => {
       this.#isYielding = false;
-      this.#yieldAtBytes = this.#output.sentBytes + TURN_BYTES;
+      this.#yieldAtBytes = this.#output.sentBytes + TURN_BYTES.value;
       this.#sendNext();
     };
-    if (this.#output.lastWriteBytes < LARGE_WRITE_BYTES) clock.setImmediate(resume);
+    if (this.#output.lastWriteBytes < LARGE_WRITE_BYTES.value) clock.setImmediate(resume);
     else if (this.#sender.hasOnlyAnswersQueued) longAnswers.add(resume);
     else largeOutput.add(resume);
   }
@@ -319,7 +324,7 @@ export class Connection implements Flushable {
     if (this.#isClosed) return;
     this.flush();
     if (this.#isEnding) this.#hangUp();
-    if (this.#isPaused && this.#output.pendingBytes < PAUSE_BYTES / 2) {
+    if (this.#isPaused && this.#output.pendingBytes < PAUSE_BYTES.value / 2) {
       this.#isPaused = false;
       this.#socket.resume();
     }

@@ -1,3 +1,4 @@
+import { knob } from '../../base/knob.js';
 import { requestHeaders } from '../../base/request-headers.js';
 import type { ClientIdentity } from '../handler.js';
 import type { MethodTable } from './grpc/method-table.js';
@@ -14,8 +15,8 @@ interface KnownBlock {
 }
 
 /** Clients usually call only a few methods, each with its own header block. */
-const MAX_KNOWN_BLOCKS = 8;
-const MAX_KNOWN_BLOCK_BYTES = 512;
+const MAX_KNOWN_BLOCKS = knob('header-blocks.MAX_KNOWN_BLOCKS', 8, [1, 2]);
+const MAX_KNOWN_BLOCK_BYTES = knob('header-blocks.MAX_KNOWN_BLOCK_BYTES', 512, [8]);
 
 /**
  * Converts the header blocks of one connection to request heads.
@@ -60,7 +61,10 @@ export class HeaderBlocks {
       requestHeaders.publish(fields);
       return head;
     }
-    if (this.#decoder.tableVersion === versionBefore && end - start <= MAX_KNOWN_BLOCK_BYTES) {
+    if (
+      this.#decoder.tableVersion === versionBefore &&
+      end - start <= MAX_KNOWN_BLOCK_BYTES.value
+    ) {
       this.#remember({
         bytes: Buffer.from(bytes.subarray(start, end)),
         tableVersion: versionBefore,
@@ -106,10 +110,10 @@ export class HeaderBlocks {
     const version = block.tableVersion;
     // Blocks for an older version of the table can never match again, so replace one of them.
     let at = this.#known.findIndex((known) => known.tableVersion !== version);
-    if (at < 0 && this.#known.length < MAX_KNOWN_BLOCKS) at = this.#known.length;
+    if (at < 0 && this.#known.length < MAX_KNOWN_BLOCKS.value) at = this.#known.length;
     if (at < 0) {
       at = this.#nextVictim;
-      this.#nextVictim = (at + 1) % MAX_KNOWN_BLOCKS;
+      this.#nextVictim = (at + 1) % MAX_KNOWN_BLOCKS.value;
     }
     this.#known[at] = block;
     this.#lastHit = at;

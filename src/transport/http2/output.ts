@@ -1,9 +1,10 @@
 import type { Socket } from 'node:net';
+import { knob } from '../../base/knob.js';
 import type { MessageSource } from '../handler.js';
 import { FRAME_HEADER_BYTES } from './protocol.js';
 
 /** Data up to this size is copied; for more it is cheaper to pass a reference. */
-export const COPY_LIMIT_BYTES = 4096;
+export const COPY_LIMIT_BYTES = knob('output.COPY_LIMIT_BYTES', 4096, [16, 128]);
 
 /**
  * The output of a connection, collected until `flush` so that the frames of a turn are sent with one system
@@ -62,7 +63,7 @@ export class Output {
    */
   reserve(length: number): Buffer {
     const chunk = this.#chunk;
-    if (chunk !== undefined && this.#end + length <= CHUNK_BYTES) return chunk;
+    if (chunk !== undefined && this.#end + length <= CHUNK_BYTES.value) return chunk;
     return this.#nextChunk();
   }
 
@@ -76,7 +77,7 @@ export class Output {
 
   /** Appends bytes. Small ones are copied; larger ones must not be modified any more. */
   append(bytes: Buffer): void {
-    if (bytes.length <= COPY_LIMIT_BYTES) {
+    if (bytes.length <= COPY_LIMIT_BYTES.value) {
       const chunk = this.reserve(bytes.length);
       chunk.set(bytes, this.#end);
       this.#end += bytes.length;
@@ -91,7 +92,7 @@ export class Output {
   fill(source: MessageSource, count: number): void {
     for (let left = count; left > 0; ) {
       const chunk = this.reserve(1);
-      const length = Math.min(left, CHUNK_BYTES - this.#end);
+      const length = Math.min(left, CHUNK_BYTES.value - this.#end);
       source.read(chunk, this.#end, length);
       this.#end += length;
       left -= length;
@@ -213,20 +214,20 @@ export function putFrameHeader(
 }
 
 /** The size of an output chunk: enough for some hundred small responses, or the frames of large ones. */
-const CHUNK_BYTES = 32 * 1024;
+export const CHUNK_BYTES = knob('output.CHUNK_BYTES', 32 * 1024, [256, 1000]);
 /**
  * Number of chunks kept for reuse, 8 MiB. If more are needed at once, they are allocated and then discarded.
  */
-const MAX_FREE = 256;
+const MAX_FREE = knob('output.MAX_FREE', 256, [1]);
 
 const free: Buffer[] = [];
 
 /** Returns a chunk of {@link CHUNK_BYTES} with undefined content. */
 function takeChunk(): Buffer {
-  return free.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES);
+  return free.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES.value);
 }
 
 /** Returns a chunk to the pool. It must not be used any more. */
 function releaseChunk(chunk: Buffer): void {
-  if (free.length < MAX_FREE) free.push(chunk);
+  if (free.length < MAX_FREE.value) free.push(chunk);
 }

@@ -1,4 +1,5 @@
 import type { RpcError } from '../../base/errors.js';
+import { knob, relate } from '../../base/knob.js';
 import { type Message, supplyOf } from '../handler.js';
 import {
   GZIP_ENCODING,
@@ -13,7 +14,7 @@ import { EMPTY_TABLE_UPDATE } from './hpack/encoder.js';
 import type { Http2Limits } from './limits.js';
 import type { MemoryShare } from './memory-budget.js';
 import type { OutgoingStream } from './outgoing-stream.js';
-import { COPY_LIMIT_BYTES, type Output, putFrameHeader } from './output.js';
+import { CHUNK_BYTES, COPY_LIMIT_BYTES, type Output, putFrameHeader } from './output.js';
 import {
   DEFAULT_MAX_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,
@@ -27,12 +28,15 @@ import {
  * DATA frames are written only while less than this waits for the socket. For slow readers the rest stays
  * queued.
  */
-const HIGH_WATER_BYTES = 512 * 1024;
+export const HIGH_WATER_BYTES = knob('sender.HIGH_WATER_BYTES', 512 * 1024, [100, 4000]);
 /** Larger frames bring no advantage. */
-const MAX_USEFUL_FRAME_BYTES = 128 * 1024;
+const MAX_USEFUL_FRAME_BYTES = knob('sender.MAX_USEFUL_FRAME_BYTES', 128 * 1024, [50, 1000]);
 
 /** Limit of the streams that are examined after a write. */
-const MAX_EXAMINED_STREAMS = 1024;
+const MAX_EXAMINED_STREAMS = knob('sender.MAX_EXAMINED_STREAMS', 1024, [1]);
+
+/** A list is copied without its finished items only when there are so many. */
+const MIN_TRIM = knob('sender.MIN_TRIM', 1024, [1]);
 
 const NOTHING = Buffer.alloc(0);
 
@@ -43,6 +47,10 @@ const NOTHING = Buffer.alloc(0);
 const RESPONSE_START = responseStart();
 const RESPONSE_START_HEADERS_BYTES = RESPONSE_START.length - FRAME_HEADER_BYTES - PREFIX_BYTES;
 const RESPONSE_END = headersFrame(OK_TRAILERS, Flag.endHeaders | Flag.endStream);
+relate(
+  'a copied response fits into a chunk',
+  () => RESPONSE_START.length + COPY_LIMIT_BYTES.value + RESPONSE_END.length <= CHUNK_BYTES.value,
+);
 
 function headersFrame(block: Buffer, flags: number): Buffer {
   const header = Buffer.alloc(FRAME_HEADER_BYTES);
@@ -121,14 +129,14 @@ export class Sender {
     const length = PREFIX_BYTES + message.length;
     const output = this.#output;
     if (
-      length > COPY_LIMIT_BYTES ||
+      length > COPY_LIMIT_BYTES.value ||
       supplyOf(message) !== undefined ||
       length > this.#window ||
       length > stream.sendWindow ||
       stream.contentSubtype !== '' ||
       stream.usesGzip ||
       this.#table === 'to be given up' ||
-      output.pendingBytes >= HIGH_WATER_BYTES
+      output.pendingBytes >= HIGH_WATER_BYTES.value
     ) {
       if (stream.isSendClosed) return;
       stream.supply = supplyOf(message);
@@ -176,10 +184,10 @@ export class Sender {
       stream.queuedBytes === 0 &&
       stream.supply === undefined &&
       !this.#needsCompression(stream, message) &&
-      length <= COPY_LIMIT_BYTES &&
+      length <= COPY_LIMIT_BYTES.value &&
       length <= this.#window &&
       length <= stream.sendWindow &&
-      this.#output.pendingBytes < HIGH_WATER_BYTES
+      this.#output.pendingBytes < HIGH_WATER_BYTES.value
     ) {
       this.#sendSmall(stream, message, length);
       return true;
@@ -202,7 +210,7 @@ export class Sender {
   /** Whether all waiting streams answer a single request, unlike a stream of watches. */
   get hasOnlyAnswersQueued(): boolean {
     const count = this.#ready.length - this.#readyAt;
-    if (count === 0 || count > MAX_EXAMINED_STREAMS) return false;
+    if (count === 0 || count > MAX_EXAMINED_STREAMS.value) return false;
     return this.#ready.slice(this.#readyAt).every((stream) => stream.isAnswer);
   }
 
@@ -247,7 +255,7 @@ export class Sender {
    */
   #dropReady(): void {
     this.#droppedReady += 1;
-    if (this.#droppedReady < 1024 || this.#droppedReady * 2 < this.#ready.length) return;
+    if (this.#droppedReady < MIN_TRIM.value || this.#droppedReady * 2 < this.#ready.length) return;
     const ready = this.#ready.slice(this.#readyAt);
     for (const stream of ready) stream.isReady = stream.queuedBytes > 0;
     this.#ready = ready.filter((stream) => stream.isReady);
@@ -267,7 +275,7 @@ export class Sender {
     while (
       this.#readyAt < this.#ready.length &&
       this.#window > 0 &&
-      this.#output.pendingBytes < HIGH_WATER_BYTES
+      this.#output.pendingBytes < HIGH_WATER_BYTES.value
     ) {
       const stream = this.#ready[this.#readyAt++] as OutgoingStream;
       stream.isReady = false;
@@ -277,7 +285,7 @@ export class Sender {
       this.#ready.length = 0;
       this.#readyAt = 0;
       this.#droppedReady = 0;
-    } else if (this.#readyAt > 1024) {
+    } else if (this.#readyAt > MIN_TRIM.value) {
       this.#ready = this.#ready.slice(this.#readyAt);
       this.#readyAt = 0;
     }
@@ -300,7 +308,7 @@ export class Sender {
   }
 
   setMaxFrameBytes(maxFrameBytes: number): void {
-    this.#maxFrameBytes = Math.min(maxFrameBytes, MAX_USEFUL_FRAME_BYTES);
+    this.#maxFrameBytes = Math.min(maxFrameBytes, MAX_USEFUL_FRAME_BYTES.value);
   }
 
   /**
@@ -364,7 +372,7 @@ export class Sender {
 
   /** A compressed message is in memory as a whole, because its length comes first. So a very long list is sent as it is. */
   #needsCompression(stream: OutgoingStream, message: Message): boolean {
-    if (!stream.usesGzip || message.length < MIN_COMPRESSED_BYTES) return false;
+    if (!stream.usesGzip || message.length < MIN_COMPRESSED_BYTES.value) return false;
     return stream.supply === undefined || message.length <= this.#limits.maxMemoryBytes / 4;
   }
 
@@ -432,7 +440,7 @@ export class Sender {
     if (stream.queueAt === queue.length) {
       queue.length = 0;
       stream.queueAt = 0;
-    } else if (stream.queueAt > 1024) {
+    } else if (stream.queueAt > MIN_TRIM.value) {
       stream.queue = queue.slice(stream.queueAt);
       stream.queueAt = 0;
     }

@@ -1,7 +1,8 @@
+import { knob } from '../../base/knob.js';
 import type { Stream } from './stream.js';
 
 /** Number of slots for new streams; a power of two. */
-const SLOTS = 128;
+const SLOTS = knob('stream-set.SLOTS', 128, [2]);
 
 /**
  * The streams of a connection by id. A plain Map would also work, and tests compare this class with it. But
@@ -11,7 +12,9 @@ const SLOTS = 128;
  * id. Only if it still exists when the slot is needed again, it is moved to a Map.
  */
 export class StreamSet {
-  readonly #slots: (Stream | undefined)[] = new Array<Stream | undefined>(SLOTS).fill(undefined);
+  readonly #slots: (Stream | undefined)[] = new Array<Stream | undefined>(SLOTS.value).fill(
+    undefined,
+  );
   readonly #others = new Map<number, Stream>();
   #size = 0;
 
@@ -20,14 +23,14 @@ export class StreamSet {
   }
 
   get(id: number): Stream | undefined {
-    const stream = this.#slots[(id >>> 1) % SLOTS];
+    const stream = this.#slots[(id >>> 1) % SLOTS.value];
     if (stream !== undefined && stream.id === id) return stream;
     return this.#others.size > 0 ? this.#others.get(id) : undefined;
   }
 
   /** The stream must not be in the set. */
   add(stream: Stream): void {
-    const slot = (stream.id >>> 1) % SLOTS;
+    const slot = (stream.id >>> 1) % SLOTS.value;
     const former = this.#slots[slot];
     if (former !== undefined) this.#others.set(former.id, former);
     this.#slots[slot] = stream;
@@ -36,7 +39,7 @@ export class StreamSet {
 
   /** Returns false if the stream is not in the set. */
   delete(stream: Stream): boolean {
-    const slot = (stream.id >>> 1) % SLOTS;
+    const slot = (stream.id >>> 1) % SLOTS.value;
     if (this.#slots[slot] === stream) this.#slots[slot] = undefined;
     else if (this.#others.size === 0 || !this.#others.delete(stream.id)) return false;
     this.#size -= 1;

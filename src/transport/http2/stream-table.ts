@@ -298,7 +298,7 @@ export class StreamTable implements StreamHost {
    * one is created.
    */
   #mustDiscard(stream: Stream, answer: Message): boolean {
-    if (stream.head.method?.precedence !== 'last' || answer.length <= COPY_LIMIT_BYTES)
+    if (stream.head.method?.precedence !== 'last' || answer.length <= COPY_LIMIT_BYTES.value)
       return false;
     this.countMemory();
     return this.#dependencies.memory.isExceeded();

@@ -1,7 +1,9 @@
 // Not grpc-js: this answers many times as many calls of an echo (bench/README.md, "The transports").
+
 import type { Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.js';
 import type { FairShare } from '../../base/fair-share.js';
+import { knob } from '../../base/knob.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { TurnQueue } from '../../base/turn-queue.js';
 import { startDrainTimer } from '../drain-timer.js';
@@ -20,7 +22,7 @@ import { TimerWheel } from './timer-wheel.js';
  * would delay all others by tens of milliseconds. This many steps per turn keep up with new
  * connections. A connection is not read while its step waits.
  */
-const CONNECTION_STEPS_PER_TURN = 16;
+const CONNECTION_STEPS_PER_TURN = knob('transport.CONNECTION_STEPS_PER_TURN', 16, [1, 2]);
 
 export interface Http2TransportOptions extends GrpcTransportOptions {
   /** Limits that differ from {@link DEFAULT_HTTP2_LIMITS}. */
@@ -80,7 +82,7 @@ class SocketTransport implements GrpcTransport {
     this.#clock = dependencies.clock ?? systemClock;
     this.#logger = dependencies.logger ?? silentLogger;
     const clock = this.#clock;
-    this.#pacer = new TurnQueue({ clock }, CONNECTION_STEPS_PER_TURN);
+    this.#pacer = new TurnQueue({ clock }, CONNECTION_STEPS_PER_TURN.value);
     this.#compressor = new Compressor(clock);
     this.#largeOutput = new TurnQueue({ clock });
     this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });

@@ -1,6 +1,8 @@
-const FIRST_CAPACITY_BYTES = 16 * 1024;
+import { knob } from '../../base/knob.js';
+
+const FIRST_CAPACITY_BYTES = knob('waiting-input.FIRST_CAPACITY_BYTES', 16 * 1024, [8]);
 /** Data processed per turn of the event loop: thousands of small messages, some milliseconds. */
-const PART_BYTES = 16 * 1024;
+const PART_BYTES = knob('waiting-input.PART_BYTES', 16 * 1024, [100]);
 
 /**
  * Messages of a client that does not read its responses. They are processed when it has read them. Their size
@@ -37,12 +39,16 @@ export class WaitingInput {
 
   /** Passes a part to `take`, which returns where it stopped. The bytes never change afterwards. */
   read(take: (bytes: Buffer, start: number, end: number) => number): void {
-    this.#start = take(this.#bytes, this.#start, Math.min(this.#end, this.#start + PART_BYTES));
+    this.#start = take(
+      this.#bytes,
+      this.#start,
+      Math.min(this.#end, this.#start + PART_BYTES.value),
+    );
   }
 
   /** Switches to a new buffer, because messages may still refer to the old one. */
   #grow(length: number): void {
-    const grown = Buffer.allocUnsafeSlow(Math.max(FIRST_CAPACITY_BYTES, 2 * length));
+    const grown = Buffer.allocUnsafeSlow(Math.max(FIRST_CAPACITY_BYTES.value, 2 * length));
     this.#bytes.copy(grown, 0, this.#start, this.#end);
     this.#bytes = grown;
     this.#end -= this.#start;

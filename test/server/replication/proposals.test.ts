@@ -319,7 +319,7 @@ describe('Proposals, while an append is in flight,', () => {
 
   it('do not wait a round trip after a burst', () => {
     const { clock, batches } = createLoaded(FEW + 1);
-    clock.advance(MAX_COLLECTING_MS);
+    clock.advance(MAX_COLLECTING_MS.value);
     assert.equal(batches.length, FEW + 1);
   });
 });

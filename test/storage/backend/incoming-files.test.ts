@@ -101,7 +101,7 @@ test('a failed sync of any file is reported', async (context) => {
   }
 });
 
-for (const sizeBytes of [100_000, MAX_BUFFERED_BYTES + 1]) {
+for (const sizeBytes of [100_000, MAX_BUFFERED_BYTES.value + 1]) {
   test(`a table of ${sizeBytes} bytes is taken only with sound blocks and records`, async (context) => {
     const receiver = createReceiver(context);
     const table = await tableOf(context, sizeBytes);

@@ -1,6 +1,7 @@
 /** Reads and writes the manifest, which lists a database's files (doc/impl.md in LevelDB's repository). */
 
 import { join } from 'node:path';
+import { knob } from '../../../base/knob.js';
 import { encodeVarint64 } from '../../../base/varint.js';
 import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk } from '../../disk.js';
@@ -8,7 +9,7 @@ import { hasCode, readFully, readWholeFile } from '../../disk.js';
 import { BackendCorruptError } from '../errors.js';
 import { BLOCK_BYTES, logFileOf, logRecords } from './log-records.js';
 
-const DEFAULT_CHUNK_BYTES = 256 << 10;
+const DEFAULT_CHUNK_BYTES = knob('manifest.DEFAULT_CHUNK_BYTES', 256 << 10, [100]);
 /** Size limit of an edit. LevelDB's longest edit lists all tables, with some dozens of bytes each. */
 const MAX_EDIT_BYTES = 16 << 20;
 
@@ -80,7 +81,7 @@ export class ManifestReader implements TableSource {
   constructor(disk: Disk, path: string, options: ManifestOptions = {}) {
     this.disk = disk;
     this.path = path;
-    this.#chunkBytes = options.chunkBytes ?? DEFAULT_CHUNK_BYTES;
+    this.#chunkBytes = options.chunkBytes ?? DEFAULT_CHUNK_BYTES.value;
   }
 
   /** The manifest that was read last, and the size of its edits up to the first damaged or incomplete one. */

@@ -1,5 +1,7 @@
 /** Verifies the checksums of a database's tables, which LevelDB's binding never does. */
+
 import { join } from 'node:path';
+import { knob } from '../../../base/knob.js';
 import { START_COUNT } from '../../../base/layout.js';
 import { ProtoReader } from '../../../proto/wire.js';
 import { type Disk, hasCode } from '../../disk.js';
@@ -18,7 +20,7 @@ import { bytesOfFile, type TableBytes, verifyBlocks } from './table-file.js';
 const MAX_NAMED_KEYS = 10;
 const MAX_NAME_BYTES = 200;
 /** Verified at every start: it takes some ten milliseconds. */
-const SMALL_BYTES = 32 << 20;
+const SMALL_BYTES = knob('table-check.SMALL_BYTES', 32 << 20, [0]);
 const MAX_UNCHECKED_STARTS = 3;
 /** The process cannot report the signal itself: a handler would return to the same read and get the signal again. */
 const ENDED_BY_SIGNAL =
@@ -148,7 +150,7 @@ export async function checkBeforeOpening(source: TableSource): Promise<void> {
   const { disk, path } = source;
   const tables = await tablesOf(source);
   const starts = await disk.fileSizeBytes(join(path, START_COUNT)).catch(() => 0);
-  const isThorough = starts >= MAX_UNCHECKED_STARTS || sizeOf(tables) <= SMALL_BYTES;
+  const isThorough = starts >= MAX_UNCHECKED_STARTS || sizeOf(tables) <= SMALL_BYTES.value;
   try {
     if (isThorough) for await (const _ of checkTables(source));
     else for (const table of tables) await checkTable(source, table);

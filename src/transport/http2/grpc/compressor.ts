@@ -1,19 +1,20 @@
 import { createGzip, type Gzip, gzipSync } from 'node:zlib';
 import type { Clock } from '../../../base/clock.js';
+import { knob } from '../../../base/knob.js';
 import { bytesOf, fetchBytes, type Message, supplyOf } from '../../handler.js';
 
 /** Shorter messages are sent as they are, which each message may be: they fit a packet anyway. */
-export const MIN_COMPRESSED_BYTES = 1024;
+export const MIN_COMPRESSED_BYTES = knob('compressor.MIN_COMPRESSED_BYTES', 1024, [16]);
 /** Longer messages are compressed in the thread pool. */
-const MAX_SHORT_BYTES = 32 * 1024;
+const MAX_SHORT_BYTES = knob('compressor.MAX_SHORT_BYTES', 32 * 1024, [100]);
 /** How much of the short ones is compressed in one turn of the event loop: about 2 ms. */
-const TURN_BYTES = 64 * 1024;
+const TURN_BYTES = knob('compressor.TURN_BYTES', 64 * 1024, [100]);
 /** Setting zlib up costs as much as compressing this. */
 const SETUP_BYTES = 2 * 1024;
 /** Long messages take turns, with a part of this size each. */
-const PART_BYTES = 256 * 1024;
+const PART_BYTES = knob('compressor.PART_BYTES', 256 * 1024, [1000]);
 /** Limit of the messages of several parts that are begun; zlib needs 256 KiB for each. */
-const MAX_BEGUN = 16;
+const MAX_BEGUN = knob('compressor.MAX_BEGUN', 16, [1]);
 
 /** A message that waits for its compression. */
 export interface Compression {
@@ -50,7 +51,7 @@ export class Compressor {
 
   /** The result at once, if the message is short and this turn has time left. */
   compressNow(message: Message): Buffer | undefined {
-    if (isLong(message) || this.#bytesInTurn >= TURN_BYTES) return undefined;
+    if (isLong(message) || this.#bytesInTurn >= TURN_BYTES.value) return undefined;
     if (this.#bytesInTurn === 0) this.#clock.setImmediate(() => this.#beginTurn());
     this.#bytesInTurn += SETUP_BYTES + message.length;
     return gzipSync(bytesOf(message));
@@ -81,14 +82,15 @@ export class Compressor {
 
   #nextPart(): void {
     const [next] = this.#postponed;
-    if (next !== undefined && this.#begun.size < MAX_BEGUN) {
+    if (next !== undefined && this.#begun.size < MAX_BEGUN.value) {
       this.#postponed.delete(next);
       this.#long.add(next);
     }
     for (const compression of this.#long) {
       if (this.#isPoolBusy) return;
       this.#long.delete(compression);
-      const mayBegin = this.#begun.size < MAX_BEGUN || compression.message.length <= PART_BYTES;
+      const mayBegin =
+        this.#begun.size < MAX_BEGUN.value || compression.message.length <= PART_BYTES.value;
       if (!mayBegin && !this.#begun.has(compression)) {
         this.#postponed.add(compression);
         continue;
@@ -122,7 +124,7 @@ export class Compressor {
 }
 
 const isLong = (message: Message): boolean =>
-  message.length > MAX_SHORT_BYTES || supplyOf(message) !== undefined;
+  message.length > MAX_SHORT_BYTES.value || supplyOf(message) !== undefined;
 
 function begin(): Progress {
   const output: Buffer[] = [];
@@ -135,7 +137,7 @@ function begin(): Progress {
 /** Resolves with whether zlib has taken the next part; after the last one, with whether all has come out. */
 async function writePart(progress: Progress, message: Message): Promise<boolean> {
   const { gzip, offset } = progress;
-  const count = Math.min(PART_BYTES, message.length - offset);
+  const count = Math.min(PART_BYTES.value, message.length - offset);
   const part = Buffer.isBuffer(message)
     ? message.subarray(offset, offset + count)
     : await fetchBytes(message, count);

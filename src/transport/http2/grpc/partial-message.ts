@@ -1,6 +1,8 @@
+import { knob } from '../../../base/knob.js';
+
 /** The size of the prefix before each message: a format byte and the length (gRPC over HTTP/2). */
 export const PREFIX_BYTES = 5;
-const FIRST_CAPACITY_BYTES = 16 * 1024;
+const FIRST_CAPACITY_BYTES = knob('partial-message.FIRST_CAPACITY_BYTES', 16 * 1024, [8]);
 const GROWTH = 4;
 
 /**
@@ -63,7 +65,7 @@ export class PartialMessage {
 
   #ensure(length: number): void {
     if (length <= this.#body.length) return;
-    const wanted = Math.max(length, FIRST_CAPACITY_BYTES, this.#body.length * GROWTH);
+    const wanted = Math.max(length, FIRST_CAPACITY_BYTES.value, this.#body.length * GROWTH);
     const grown = Buffer.allocUnsafeSlow(Math.min(this.lengthBytes, wanted));
     this.#body.copy(grown, 0, 0, this.#bodyBytes);
     this.#body = grown;
