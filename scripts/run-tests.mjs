@@ -82,6 +82,15 @@ const COMPAT_TESTS = [
   'web-socket',
 ].map((name) => join(TESTS, 'compat', `${name}.slow.test.js`));
 
+/** These also run with small limits, which reach LevelDB, sockets and the transport as the simulation cannot. */
+const SMALL_LIMITS_TESTS = [
+  'compat/differential/differential',
+  'compat/apiserver-trace',
+  'cluster/random',
+  'cluster/snapshot',
+  'cluster/kill',
+].map((name) => join(TESTS, `${name}.slow.test.js`));
+
 /** One file for each processor, and the clusters: those mostly wait, for an election or the end of a lease. */
 const FILES_AT_ONCE = Number(
   process.env.KVORUM_TEST_FILES_AT_ONCE ?? availableParallelism() + MAX_CLUSTERS,
@@ -148,7 +157,7 @@ function chooseJobs() {
   const tiers = { fast: flags.all || !flags.slow, slow, full: slow && isFull };
   const jobs = jobsIn(TESTS).filter(({ name }) => tiers[tierOf(name)]);
   if (!slow || process.env.KVORUM_TEST_TRANSPORT !== undefined) return jobs;
-  return [...jobs, ...repeatsOverGrpcJs()];
+  return [...jobs, ...repeatsOverGrpcJs(), ...repeatsWithSmallLimits()];
 }
 
 const repeatsOverGrpcJs = () =>
@@ -156,6 +165,13 @@ const repeatsOverGrpcJs = () =>
     ...jobOf(file),
     title: `${nameOf(file)} over grpc-js`,
     environment: { KVORUM_TEST_TRANSPORT: 'grpc-js' },
+  }));
+
+const repeatsWithSmallLimits = () =>
+  SMALL_LIMITS_TESTS.map((file) => ({
+    ...jobOf(file),
+    title: `${nameOf(file)} with small limits`,
+    environment: { KVORUM_TEST_LIMITS: 'small' },
   }));
 
 /** Turns a skip that is not allowed into a failure. */

@@ -3,6 +3,7 @@ import { accessSync, closeSync, constants, existsSync, openSync, readSync } from
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { repositoryRoot } from './repository.js';
+import { seed } from './seed.js';
 
 /** How a program is started: an executable, or a JavaScript file run by this Node. */
 export interface Program {
@@ -67,12 +68,16 @@ export function missingProgramNotice(name: string): string {
 
 /**
  * The server under test: `KVORUM_SERVER` (an etcd executable or a JavaScript file), or else this
- * project's bin/etcd, whose gRPC is then carried as {@link transportUnderTest} says.
+ * project's bin/etcd, whose gRPC is then carried as {@link transportUnderTest} says. With
+ * `KVORUM_TEST_LIMITS=small`, it has the small limits that the test's seed draws.
  */
 export function serverUnderTest(): Program {
   const given = process.env.KVORUM_SERVER;
   if (given !== undefined) return programAt(given);
-  const own = programAt(join(repositoryRoot, 'bin', 'etcd'));
+  const own =
+    process.env.KVORUM_TEST_LIMITS === 'small'
+      ? withSmallLimits()
+      : programAt(join(repositoryRoot, 'bin', 'etcd'));
   if (transportUnderTest() === 'native') return own;
   const flag = `--experimental-grpc-transport=${transportUnderTest()}`;
   return {
@@ -80,6 +85,12 @@ export function serverUnderTest(): Program {
     leadingArguments: [...own.leadingArguments, flag],
     label: `${own.label} ${flag}`,
   };
+}
+
+function withSmallLimits(): Program {
+  const leadingArguments = [join(import.meta.dirname, 'small-etcd.js'), String(seed)];
+  const label = `etcd with the small limits of KVORUM_TEST_SEED=${seed}`;
+  return { command: process.execPath, leadingArguments, label };
 }
 
 /** What carries the gRPC of the server under test: `KVORUM_TEST_TRANSPORT`, or else our own. */
