@@ -131,7 +131,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     [
       'events of the past in one response',
-      size(pass.MAX_BATCH_BYTES),
+      size(pass.MAX_BATCH_BYTES.value),
       'the next revision starts a new response',
     ],
     [
@@ -139,13 +139,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       count(mvcc.withDefaults({}).watchBatchRevisions),
       'a new response',
     ],
-    ['events of one past revision', count(pass.MAX_GATHERED_EVENTS), 'the watch ends'],
+    ['events of one past revision', count(pass.MAX_WATCHER_EVENTS), 'the watch ends'],
     [
       'their size, at most a quarter of the memory',
       size(mvcc.withDefaults({}).watchRevisionBytes),
       'the watch ends',
     ],
-    ['watches that catch up at a time', count(hub.MAX_CATCHING_UP), 'others wait'],
+    ['watches that catch up at a time', count(hub.MAX_CATCHING_UP.value), 'others wait'],
     [
       'shortest TTL; grows with `--election-timeout`',
       seconds(serverOptions.minLeaseTtlSeconds(timing)),

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
+import { knob, relate } from '../../base/knob.js';
 import { varint64Size, writeVarint64 } from '../../base/varint.js';
 import type { Message } from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
@@ -8,17 +9,23 @@ import { WatchMessage } from './watch-message.js';
 import { encodeWatchResponse, fragmentsOf, longWatchResponse } from './watch-responses.js';
 
 /** Events of one stream that may wait for the end of the turn. With more, they are sent at once. */
-const MAX_WAITING_BYTES = 256 * 1024;
+const MAX_WAITING_BYTES = knob('watch-outbox.MAX_WAITING_BYTES', 256 * 1024, [1, 60]);
 /**
  * More events at a time are copied only while they are sent. As one block they would take twice the memory, and
  * nothing else could run while it is assembled.
  */
-const MAX_BLOCK_BYTES = 8 * 1024 * 1024;
+const MAX_BLOCK_BYTES = knob('watch-outbox.MAX_BLOCK_BYTES', 8 * 1024 * 1024, [60, 60, 300]);
+// Events that are too large for a block are written at once, so all that wait must have been sent before them.
+relate(
+  'a long response overtakes no waiting events',
+  () => MAX_BLOCK_BYTES.value >= MAX_WAITING_BYTES.value,
+);
 const NO_ID = Buffer.alloc(0);
 const NO_REENTRY = 'a write does not call its outbox';
 
 /** Limit of responses per turn, some milliseconds of work. */
-const RESPONSES_PER_TURN = 4096;
+const RESPONSES_PER_TURN = knob('watch-outbox.RESPONSES_PER_TURN', 4096, [1, 2]);
+relate('a turn sends a response to a watcher', () => RESPONSES_PER_TURN.value >= 1);
 
 /** An object that has work to do at the end of the turn. */
 export interface TurnMember {
@@ -62,7 +69,7 @@ export class EventBatcher {
   }
 
   #processMembers(): void {
-    let left = RESPONSES_PER_TURN;
+    let left = RESPONSES_PER_TURN.value;
     while (left > 0) {
       const member = this.#members[this.#at++];
       if (member !== undefined) left -= member.turnEnds();
@@ -146,11 +153,11 @@ export class WatchOutbox implements TurnMember {
   ): boolean {
     invariant(!this.#isDelivering, NO_REENTRY);
     const waiting = this.#watchers.get(id) ?? this.#newWatcher(id);
-    if (this.#waitingBytes > 0 && this.#waitingBytes + sizeBytes > MAX_WAITING_BYTES) {
+    if (this.#waitingBytes > 0 && this.#waitingBytes + sizeBytes > MAX_WAITING_BYTES.value) {
       this.deliver();
     }
     if (waiting.hasFailed) return !this.#isFull;
-    if (sizeBytes > MAX_BLOCK_BYTES) {
+    if (sizeBytes > MAX_BLOCK_BYTES.value) {
       this.#sendLong(id, revision, events, fragment);
       return !this.#isFull;
     }
@@ -169,7 +176,7 @@ export class WatchOutbox implements TurnMember {
       this.#isInTurn = true;
       this.#dependencies.turn.add(this);
     }
-    if (this.#waitingBytes > MAX_WAITING_BYTES) this.deliver();
+    if (this.#waitingBytes > MAX_WAITING_BYTES.value) this.deliver();
     return !this.#isFull;
   }
 

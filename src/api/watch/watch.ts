@@ -1,6 +1,7 @@
 import { WATCH_BYTES } from '../../base/client-limits.js';
 import type { Clock } from '../../base/clock.js';
 import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { WatchSink, WatchStream } from '../../mvcc/index.js';
 import {
   WatchCreateRequest_FilterType as FilterType,
@@ -25,6 +26,8 @@ import { encodeWatchResponse, type WatchResponseFields } from './watch-responses
 
 /** Fragments may exceed the maximum request size by this much. */
 const FRAGMENT_MARGIN_BYTES = 512 * 1024;
+/** A client that has asked for fragments joins them, so they may be smaller than that. */
+const MAX_FRAGMENT_BYTES = knob('watch.MAX_FRAGMENT_BYTES', Number.POSITIVE_INFINITY, [1, 100]);
 /** The id in a progress notification for the whole stream. */
 const ALL_WATCHES = -1n;
 
@@ -88,7 +91,10 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#onClosed = onClosed;
     this.#headers = headers;
     this.#call = call;
-    const fragmentLimitBytes = server.options.maxRequestBytes + FRAGMENT_MARGIN_BYTES;
+    const fragmentLimitBytes = Math.min(
+      server.options.maxRequestBytes + FRAGMENT_MARGIN_BYTES,
+      MAX_FRAGMENT_BYTES.value,
+    );
     const write = (message: Message): boolean => this.#isClosed || call.write(message);
     const failed = (watchId: bigint): void => this.#sendingFailed(watchId);
     this.#outbox = new WatchOutbox({ fragmentLimitBytes }, { headers, turn, write, failed });

@@ -1,4 +1,5 @@
 import { type Clock, sleep } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { Bucket } from '../../storage/backend/index.js';
 import type { KeySpace } from '../key-space.js';
@@ -13,10 +14,10 @@ import type { Watcher } from './watcher.js';
 const WORK_PER_WATCHER = 8;
 /**
  * Delay before a failed read is retried, and the number of retries. After that, the affected watchers are
- * ended.
+ * ended. Tests expect that end while a disk fails, so these can be knobs.
  */
-const RETRY_MS = 500;
-const MAX_FAILURES = 10;
+const RETRY_MS = knob('catch-up.RETRY_MS', 500, [10, 50]);
+const MAX_FAILURES = knob('catch-up.MAX_FAILURES', 10, [1, 3]);
 
 export interface CatchUpDependencies {
   space: KeySpace;
@@ -123,7 +124,7 @@ export class CatchUp {
         await this.failed(epoch);
       }
       // The close of the hub ends the pause.
-      const isClosed = await sleep(clock, RETRY_MS).catch(() => true);
+      const isClosed = await sleep(clock, RETRY_MS.value).catch(() => true);
       if (isClosed) return;
     }
   }
@@ -134,7 +135,7 @@ export class CatchUp {
     const { reached } = this.pass;
     const receivers = this.pass.takeReceivers();
     this.startAgain();
-    if (++this.failures < MAX_FAILURES) return;
+    if (++this.failures < MAX_FAILURES.value) return;
     this.failures = 0;
     if (receivers.length > 0) {
       const needValueBefore = receivers.filter(({ prevKv }) => prevKv);

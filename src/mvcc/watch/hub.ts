@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
+import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
 import type { KeySpace } from '../key-space.js';
@@ -28,7 +29,8 @@ export interface WatchHubDependencies {
  * How many watchers of one stream catch up at the same time. A slow client pauses its stream repeatedly, and
  * each time all of these watchers have to be removed and added again.
  */
-export const MAX_CATCHING_UP = 4096;
+export const MAX_CATCHING_UP = knob('hub.MAX_CATCHING_UP', 4096, [1, 2]);
+relate('a watcher of each stream can catch up', () => MAX_CATCHING_UP.value >= 1);
 
 /**
  * All watchers. Those that are up to date receive the events of a transaction in the step that ends it. Those
@@ -147,7 +149,7 @@ export class WatchHub implements StreamHub {
     if (this.isSuspended) return;
     stream.catchingUp = 0;
     for (const watcher of stream.unsynced) {
-      if (stream.catchingUp === MAX_CATCHING_UP) return;
+      if (stream.catchingUp === MAX_CATCHING_UP.value) return;
       stream.catchingUp++;
       this.catchUp.add(watcher);
     }
@@ -176,7 +178,7 @@ export class WatchHub implements StreamHub {
     this.unsyncedCount++;
     const { owner } = watcher;
     owner.unsynced.add(watcher);
-    if (owner.isPaused || this.isSuspended || owner.unsynced.size > MAX_CATCHING_UP) return;
+    if (owner.isPaused || this.isSuspended || owner.unsynced.size > MAX_CATCHING_UP.value) return;
     owner.catchingUp++;
     this.catchUp.add(watcher);
   }

@@ -1,5 +1,6 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import type { ChangeList, KeyChange } from '../key-change.js';
 import { type KeySpan, overlaps } from '../key-range.js';
@@ -10,20 +11,23 @@ import type { Watcher } from './watcher.js';
 import type { WatcherGroup } from './watcher-group.js';
 
 /** Watchers and changes processed per turn of the event loop: some milliseconds. */
-const WORK_PER_TURN = 2048;
+const WORK_PER_TURN = knob('notifier.WORK_PER_TURN', 2048, [1, 2, 5]);
 /** If more changes than this wait to be sent, writers have to wait for the watchers. */
-const MAX_WAITING_CHANGES = 10_000;
+const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 10_000, [1, 4]);
 
 /**
  * Limit of events collected for the watchers of one transaction. If thousands of watchers saw a deletion of
  * 100,000 keys, the events would take gigabytes, and writers would wait. Watchers beyond the limit catch up
  * later.
  */
-const MAX_GATHERED_EVENTS = 100_000;
+const MAX_GATHERED_EVENTS = knob('notifier.MAX_GATHERED_EVENTS', 100_000, [1, 3, 8]);
 /** Limit of their size. With old values, the events of a deletion can be as large as the store. */
-const MAX_GATHERED_BYTES = 64 << 20;
+const MAX_GATHERED_BYTES = knob('notifier.MAX_GATHERED_BYTES', 64 << 20, [1, 100]);
 /** Limit of old values read from disk for them, which takes a tenth of a second. */
-const MAX_FETCHES = 2000;
+const MAX_FETCHES = knob('notifier.MAX_FETCHES', 2000, [1, 2]);
+
+relate('a turn notifies a watcher', () => WORK_PER_TURN.value >= 1);
+relate('writers go on when no change waits for watchers', () => MAX_WAITING_CHANGES.value >= 1);
 
 export interface NotifierDependencies {
   readonly space: KeySpace;
@@ -83,7 +87,7 @@ export class Notifier {
 
   /** A promise if so many changes are waiting that no more should be made until it resolves. */
   get backpressure(): Promise<void> | undefined {
-    if (this.#waitingChanges < MAX_WAITING_CHANGES) return undefined;
+    if (this.#waitingChanges < MAX_WAITING_CHANGES.value) return undefined;
     return new Promise((resolve) => this.#backlogWaiters.push(resolve));
   }
 
@@ -108,12 +112,12 @@ export class Notifier {
       const matches: Watcher[] = [];
       synced.collect(first.key, matches);
       if (matches.length === 0) return;
-      if (matches.length <= WORK_PER_TURN) {
+      if (matches.length <= WORK_PER_TURN.value) {
         this.#sendEvent(revision, this.#eventOf(first), matches, 0);
         return;
       }
     }
-    this.#workLeft = WORK_PER_TURN;
+    this.#workLeft = WORK_PER_TURN.value;
     // A copy, because the transaction itself may be large.
     const changes = { revision, listedChanges, changedSpan };
     const steps = this.#stepsOf(changes);
@@ -147,11 +151,11 @@ export class Notifier {
     for (let steps = begun; ; ) {
       await nextTurn(clock);
       if (this.#epoch !== epoch) return;
-      this.#workLeft = WORK_PER_TURN;
+      this.#workLeft = WORK_PER_TURN.value;
       if (steps.next().done !== true) continue;
       const finished = this.#waiting.shift();
       this.#waitingChanges -= finished?.listedChanges?.length ?? 0;
-      if (this.#waitingChanges < MAX_WAITING_CHANGES) this.#release();
+      if (this.#waitingChanges < MAX_WAITING_CHANGES.value) this.#release();
       const [next] = this.#waiting;
       if (next === undefined) return;
       steps = this.#stepsOf(next);
@@ -193,7 +197,7 @@ export class Notifier {
     const watchers: Watcher[] = [];
     this.#dependencies.synced.collect(change.key, watchers);
     const event = this.#eventOf(change);
-    for (let at = 0; at < watchers.length; at += WORK_PER_TURN) {
+    for (let at = 0; at < watchers.length; at += WORK_PER_TURN.value) {
       if (at > 0) yield;
       this.#sendEvent(revision, event, watchers, at);
     }
@@ -208,7 +212,7 @@ export class Notifier {
     watchers: readonly Watcher[],
     from: number,
   ): void {
-    const end = Math.min(watchers.length, from + WORK_PER_TURN);
+    const end = Math.min(watchers.length, from + WORK_PER_TURN.value);
     for (let at = from; at < end; at++) {
       const watcher = watchers[at] as Watcher;
       if (watcher.state !== 'synced' || !watcher.wants(revision, event.code)) continue;
@@ -303,9 +307,9 @@ export class Notifier {
 
   get #isBatchFull(): boolean {
     return (
-      this.#gatheredEvents >= MAX_GATHERED_EVENTS ||
-      this.#gatheredBytes >= MAX_GATHERED_BYTES ||
-      this.#fetches >= MAX_FETCHES
+      this.#gatheredEvents >= MAX_GATHERED_EVENTS.value ||
+      this.#gatheredBytes >= MAX_GATHERED_BYTES.value ||
+      this.#fetches >= MAX_FETCHES.value
     );
   }
 

@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
+import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import type { KeySpace } from '../key-space.js';
 import { readRecordKey } from '../record.js';
@@ -9,29 +10,45 @@ import type { Watcher } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
 
 /** When a response has this many bytes of events, no further revision is added to it. */
-export const MAX_BATCH_BYTES = 1 << 20;
+export const MAX_BATCH_BYTES = knob('pass.MAX_BATCH_BYTES', 1 << 20, [1, 200]);
 const WORK_PER_RECORD = 1;
 const WORK_PER_EVENT = 0.25;
 /**
  * Bytes of events collected per turn before they are sent. Twice this value makes 5,000 watchers a sixth
  * faster, but raises p99.9 of the event loop's delay from 16 to 20 ms (measured with 1,000 watchers).
  */
-const MAX_TURN_BYTES = 512 << 10;
+const MAX_TURN_BYTES = knob('pass.MAX_TURN_BYTES', 512 << 10, [1, 200]);
 /** Responses and events sent per turn: some milliseconds. */
-const RESPONSES_PER_TURN = 2048;
-const EVENTS_PER_TURN = 50_000;
+const RESPONSES_PER_TURN = knob('pass.RESPONSES_PER_TURN', 2048, [1, 2]);
+const EVENTS_PER_TURN = knob('pass.EVENTS_PER_TURN', 50_000, [1, 5]);
 /**
- * Limit of events collected for all watchers of a pass. One revision can have 100,000 events for each of thousands
- * of watchers, 8 bytes each. And each different event takes 100 bytes of V8's heap, whatever its size. Beyond the
- * limit, some watchers wait for the next pass; a watcher that needs more than that alone ends.
+ * A watcher ends if one response would need more events than this. Each different event takes 100 bytes of V8's heap,
+ * whatever its size.
  */
-export const MAX_GATHERED_EVENTS = 2_000_000;
+export const MAX_WATCHER_EVENTS = 2_000_000;
+/**
+ * Limits for all watchers of a pass together. One revision can have 100,000 events for each of thousands of watchers,
+ * 8 bytes each. Beyond these limits, or `maxRevisionBytes`, some watchers wait for the next pass.
+ */
+const MAX_GATHERED_EVENTS = knob('pass.MAX_GATHERED_EVENTS', MAX_WATCHER_EVENTS, [2, 20]);
+const MAX_GATHERED_BYTES = knob('pass.MAX_GATHERED_BYTES', Number.POSITIVE_INFINITY, [50, 1000]);
+
+relate(
+  'a pass gathers no more events than one watcher may',
+  () => MAX_GATHERED_EVENTS.value <= MAX_WATCHER_EVENTS,
+);
+relate('an empty response is not full', () => MAX_BATCH_BYTES.value >= 1);
+relate(
+  'each turn of a pass reads a change or sends a response',
+  () => Math.min(MAX_TURN_BYTES.value, RESPONSES_PER_TURN.value, EVENTS_PER_TURN.value) >= 1,
+);
+
 export interface PassOptions {
   /** Work per turn, in changes. */
   sliceWork: number;
   /** Maximum number of revisions in one response (etcd: 1000). */
   maxBatchRevisions: number;
-  /** Like {@link MAX_GATHERED_EVENTS}, in bytes; see `MvccOptions.watchRevisionBytes`. */
+  /** Like {@link MAX_WATCHER_EVENTS}, in bytes; see `MvccOptions.watchRevisionBytes`. */
   maxRevisionBytes: number;
 }
 
@@ -105,7 +122,9 @@ export class Pass {
 
   /** Whether `part` of a turn's work is done. */
   isTurnOver(part: number): boolean {
-    return this.#work >= this.#options.sliceWork * part || this.#turnBytes >= MAX_TURN_BYTES * part;
+    return (
+      this.#work >= this.#options.sliceWork * part || this.#turnBytes >= MAX_TURN_BYTES.value * part
+    );
   }
 
   renewTurn(): void {
@@ -145,13 +164,16 @@ export class Pass {
     }
     // So may its own sink.
     if (watcher.state !== 'unsynced') return;
-    if (this.#isTooMuch(batch.events.length, batch.sizeBytes)) {
+    if (
+      batch.events.length >= MAX_WATCHER_EVENTS ||
+      batch.sizeBytes >= this.#options.maxRevisionBytes
+    ) {
       this.#drop(watcher, main);
       this.#fail(watcher, 'a revision has more events than fit into memory');
       return;
     }
     const isAlone = batch.events.length === this.#gatheredEvents;
-    if (!isAlone && this.#isTooMuch(this.#gatheredEvents, this.#gatheredBytes)) {
+    if (!isAlone && this.#hasGatheredTooMuch) {
       this.#drop(watcher, main);
       this.#dependencies.onPostponed(watcher);
       return;
@@ -163,8 +185,9 @@ export class Pass {
     this.#turnBytes += bytes.length;
   }
 
-  #isTooMuch(events: number, sizeBytes: number): boolean {
-    return events >= MAX_GATHERED_EVENTS || sizeBytes >= this.#options.maxRevisionBytes;
+  get #hasGatheredTooMuch(): boolean {
+    const limitBytes = Math.min(MAX_GATHERED_BYTES.value, this.#options.maxRevisionBytes);
+    return this.#gatheredEvents >= MAX_GATHERED_EVENTS.value || this.#gatheredBytes >= limitBytes;
   }
 
   /** Discards the collected events. They will be collected again later, unless the watcher ends. */
@@ -213,7 +236,7 @@ export class Pass {
     let responses = 0;
     let events = 0;
     for (const watcher of pending) {
-      if (responses === RESPONSES_PER_TURN || events >= EVENTS_PER_TURN) break;
+      if (responses === RESPONSES_PER_TURN.value || events >= EVENTS_PER_TURN.value) break;
       responses++;
       const { batch } = watcher;
       if (batch.isEmpty) continue;
@@ -231,6 +254,8 @@ export class Pass {
   }
 
   #isFull(batch: { revisions: number; sizeBytes: number }): boolean {
-    return batch.revisions >= this.#options.maxBatchRevisions || batch.sizeBytes >= MAX_BATCH_BYTES;
+    return (
+      batch.revisions >= this.#options.maxBatchRevisions || batch.sizeBytes >= MAX_BATCH_BYTES.value
+    );
   }
 }

@@ -1,9 +1,11 @@
+import { knob, relate } from '../../base/knob.js';
 import type { Watcher } from './watcher.js';
 
 /** A prefix has one watcher for each API server and version of its resource. Further ones have to ask for progress. */
-const MAX_SEARCHED_WATCHERS = 64;
+const MAX_SEARCHED_WATCHERS = knob('read-progress.MAX_SEARCHED_WATCHERS', 64, [1, 2]);
 /** Far more than the resources of a cluster, and about 5 MB. */
-const MAX_PREFIXES = 20_000;
+const MAX_PREFIXES = knob('read-progress.MAX_PREFIXES', 20_000, [0, 1]);
+relate('the number of watched prefixes fits into 16 bits', () => MAX_PREFIXES.value < 2 ** 16);
 
 const SLASH = 0x2f;
 const SLOTS = 64 * 256;
@@ -31,7 +33,7 @@ export class ReadProgress {
     if (name === undefined) return;
     const watchers = this.#watchers.get(name);
     if (watchers !== undefined) watchers.add(watcher);
-    else if (this.#watchers.size < MAX_PREFIXES) {
+    else if (this.#watchers.size < MAX_PREFIXES.value) {
       this.#watchers.set(name, new Set([watcher]));
       this.#count(name, 1);
     }
@@ -65,7 +67,7 @@ export class ReadProgress {
     for (const watcher of watchers) {
       const isOfReader = watchers.size === 1 || watcher.owner.sink.connection === connection;
       if (isOfReader && watcher.knownRevision < revision && watcher.sendProgress(revision)) return;
-      if (++searched === MAX_SEARCHED_WATCHERS) return;
+      if (++searched === MAX_SEARCHED_WATCHERS.value) return;
     }
   }
 }

@@ -1,4 +1,5 @@
 import { invariant } from '../../../base/invariant.js';
+import { knob } from '../../../base/knob.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { QuotaRule } from '../../../base/quota-rule.js';
 import { Scope } from '../../../base/scope.js';
@@ -14,7 +15,7 @@ import { Event } from '../../../proto/generated/mvccpb.js';
 import { WriteAllowance } from './write-allowance.js';
 
 /** Delay before the keys are counted again, for example because the store was being replaced. */
-const RETRY_MS = 1000;
+const RETRY_MS = knob('tenant-quota.RETRY_MS', 1000, [20, 100]);
 
 export interface TenantQuotaDependencies {
   readonly store: Pick<MvccStore, 'openWatchStream' | 'sizeAt'> & {
@@ -116,7 +117,7 @@ export class TenantQuota implements WatchSink {
     if (this.#scope.isClosed) return;
     this.#stream?.close();
     this.#stream = undefined;
-    this.#scope.setTimeout(() => void this.#count(), RETRY_MS);
+    this.#scope.setTimeout(() => void this.#count(), RETRY_MS.value);
   }
 
   events(_id: bigint, _revision: number, events: readonly Buffer[]): boolean {

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AuthState, KeyRanges } from '../../../auth/index.js';
 import { EtcdError, errorText } from '../../../base/errors.js';
+import { knob } from '../../../base/knob.js';
 import type { Logger } from '../../../base/logger.js';
 import { PREFIX_RULES, type QuotaRule, ROLE_RULES } from '../../../base/quota-rule.js';
 import { Semaphore } from '../../../base/semaphore.js';
@@ -12,7 +13,7 @@ import { StoredRules, type StoredRulesDependencies } from './stored-rules.js';
 import { TenantQuota, type TenantQuotaDependencies } from './tenant-quota.js';
 
 /** Interval of checks for changed rules. */
-const PERIOD_MS = 1000;
+const PERIOD_MS = knob('tenant-quotas.PERIOD_MS', 1000, [100]);
 /** Maximum size of a record in addition to its key and value. */
 const RECORD_OVERHEAD_BYTES = 48;
 
@@ -67,7 +68,7 @@ export class TenantQuotas {
 
   start(): void {
     this.#update();
-    this.#dependencies.scope.setInterval(() => this.#update(), PERIOD_MS);
+    this.#dependencies.scope.setInterval(() => this.#update(), PERIOD_MS.value);
   }
 
   /** The quotas by prefix. */
