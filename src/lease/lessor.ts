@@ -1,13 +1,14 @@
 import type { Clock } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
 import { invariant } from '../base/invariant.js';
+import { knob } from '../base/knob.js';
 import { exponentialBounds, Histogram } from '../base/metrics.js';
 import { Lease as LeaseRecord } from '../proto/generated/leasepb.js';
 import { type Expiring, ExpiryQueue } from './expiry-queue.js';
 import { RevocationWaits } from './revocation-waits.js';
 
 /** Revoked leases may stay in the queue until their time is over, but not many more than these. */
-export const MAX_REVOKED_IN_QUEUE = 1000;
+export const MAX_REVOKED_IN_QUEUE = knob('lessor.MAX_REVOKED_IN_QUEUE', 1000, [0, 1]);
 
 /** The longest TTL a client may ask for, in seconds. */
 export const MAX_LEASE_TTL_SECONDS = 9_000_000_000;
@@ -220,7 +221,7 @@ export class Lessor {
     this.#records.deleteLease(leaseRecordKey(id));
     this.revocationWaits.wake(id);
     // Locks often have a long TTL, and are released after seconds.
-    if (this.#queue.size > 2 * this.#leases.size + MAX_REVOKED_IN_QUEUE) {
+    if (this.#queue.size > 2 * this.#leases.size + MAX_REVOKED_IN_QUEUE.value) {
       this.#queue.retain((lease) => this.#isWanted(lease));
     }
   }

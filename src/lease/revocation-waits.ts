@@ -1,8 +1,9 @@
 import { BusyInterval } from '../base/busy-interval.js';
 import type { Clock } from '../base/clock.js';
+import { knob } from '../base/knob.js';
 
 /** How often to check whether somebody has given up waiting. */
-const GONE_CHECK_MS = 1000;
+const GONE_CHECK_MS = knob('revocation-waits.GONE_CHECK_MS', 1000, [20, 100]);
 
 /** Tells a waiting request that its caller has given up. */
 export interface Caller {
@@ -24,7 +25,7 @@ export class RevocationWaits {
   #isStopped = false;
 
   constructor(clock: Clock) {
-    this.#goneChecks = new BusyInterval(clock, GONE_CHECK_MS, () => {
+    this.#goneChecks = new BusyInterval(clock, GONE_CHECK_MS.value, () => {
       this.#wakeGone();
       return this.#waits.size > 0;
     });

@@ -286,7 +286,7 @@ const indexBounds = (small: Small): Bound[] => [
   ],
   [
     'leases',
-    `\`--max-leases\`: ${size(clientLimits.LEASE_BYTES)} each in ${share(small.clientLimits.DEFAULT_CLIENT_LIMITS.maxLeases * clientLimits.LEASE_BYTES)}, at most ${count(flag('max-leases'))}. Revoked ones in the expiry queue: as many as there are leases, plus ${count(lessor.MAX_REVOKED_IN_QUEUE)}`,
+    `\`--max-leases\`: ${size(clientLimits.LEASE_BYTES)} each in ${share(small.clientLimits.DEFAULT_CLIENT_LIMITS.maxLeases * clientLimits.LEASE_BYTES)}, at most ${count(flag('max-leases'))}. Revoked ones in the expiry queue: as many as there are leases, plus ${count(lessor.MAX_REVOKED_IN_QUEUE.value)}`,
     'the API, `Lessor`',
     `disk, ${size(quota.LEASE_COST_BYTES)} each`,
   ],

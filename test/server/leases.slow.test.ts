@@ -791,7 +791,7 @@ describe('Lease checkpoints', () => {
     const { clock, lessor, lead } = createMember();
     const leadership = { isConfirmed: true, confirm: async () => true };
     const requests = { checkpointLeases() {} };
-    const checkpoints = new LeaseCheckpoints({}, { clock, lessor, leadership, requests });
+    const checkpoints = new LeaseCheckpoints({ clock, lessor, leadership, requests });
     lead();
     for (const id of [1n, 2n, 3n]) lessor.grant(id, 900);
     for (const id of [1n, 3n]) lessor.revoke(id);

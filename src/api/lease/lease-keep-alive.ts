@@ -1,4 +1,5 @@
 import { EtcdError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { LeaseRequests } from '../../server/leases/index.js';
 import type { StreamCall, StreamReceiver } from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
@@ -7,9 +8,11 @@ import type { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 
 /** Limit of concurrent renewals on one stream. */
-const MAX_UNDER_WAY = 16;
+const MAX_UNDER_WAY = knob('lease-keep-alive.MAX_UNDER_WAY', 16, [1, 2]);
 /** Limit of renewals that wait. A client that sends more is not reading the responses. */
 export const MAX_QUEUED = 100_000;
+/** The queue is copied without its taken ids when there are this many. */
+const MAX_TAKEN_IN_QUEUE = knob('lease-keep-alive.MAX_TAKEN_IN_QUEUE', 1024, [1, 3]);
 
 const NO_HEADER = Buffer.alloc(0);
 
@@ -157,7 +160,7 @@ export class KeepAliveCall implements StreamReceiver {
 
   /** Starts the next waiting renewal. Returns false if none is waiting or too many are in progress. */
   #beginNext(): boolean {
-    if (this.#underWay.length >= MAX_UNDER_WAY) return false;
+    if (this.#underWay.length >= MAX_UNDER_WAY.value) return false;
     // The last renewal has failed and will end the stream, so start no more.
     if (this.#underWay.at(-1)?.failure !== undefined) return false;
     const id = this.#takeQueued();
@@ -201,7 +204,7 @@ export class KeepAliveCall implements StreamReceiver {
     if (this.#queueStart === this.#queue.length) {
       this.#queue.length = 0;
       this.#queueStart = 0;
-    } else if (this.#queueStart >= 1024) {
+    } else if (this.#queueStart >= MAX_TAKEN_IN_QUEUE.value) {
       this.#queue = this.#queue.slice(this.#queueStart);
       this.#queueStart = 0;
     }

@@ -1,5 +1,6 @@
 import { RenewalAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Steps } from '../../mvcc/index.js';
 import {
   Lease,
@@ -30,10 +31,10 @@ export type LeaseService = Renewals &
  * Returning more keys than this takes milliseconds, so only one such call is answered per turn of the event
  * loop.
  */
-const MAX_KEYS_AT_ONCE = 4096;
+const MAX_KEYS_AT_ONCE = knob('lease.MAX_KEYS_AT_ONCE', 4096, [0, 1, 2]);
 
 /** The same limit for a list of all leases. */
-const MAX_LEASES_AT_ONCE = 4096;
+const MAX_LEASES_AT_ONCE = knob('lease.MAX_LEASES_AT_ONCE', 4096, [0, 1, 2]);
 
 /** Resolves when this call may use the event loop; long operations take turns. */
 async function ownTurn(store: Pick<KvorumServer['store'], 'inTurns' | 'revision'>): Promise<void> {
@@ -181,7 +182,7 @@ function handleTimeToLive(
     if (lease !== undefined) checkNames(server, lease.keys, context);
     reply(null, timeToLiveResponse(server, headers, id, lease));
   };
-  const isLong = keys && (server.lessor.get(id)?.keys.size ?? 0) > MAX_KEYS_AT_ONCE;
+  const isLong = keys && (server.lessor.get(id)?.keys.size ?? 0) > MAX_KEYS_AT_ONCE.value;
   if (leases.canAnswerNow && !isLong) {
     answer(leases.timeToLiveNow(id, keys));
     return;
@@ -205,7 +206,7 @@ function handleLeases(
     checkAllLeases(server, context);
     reply(null, leasesResponse(server, headers));
   };
-  if (server.lessor.size <= MAX_LEASES_AT_ONCE) respond();
+  if (server.lessor.size <= MAX_LEASES_AT_ONCE.value) respond();
   else {
     const turn = ownTurn(server.store);
     turn.then(respond).catch((error: unknown) => reply(error));

@@ -1,20 +1,21 @@
 import type { Clock } from '../../base/clock.js';
+import { knob, relate } from '../../base/knob.js';
 import type { Lease, Lessor } from '../../lease/index.js';
 import type { LeaseCheckpoint } from '../../proto/generated/etcdserverpb.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { LeadershipCheck } from './leadership-check.js';
 
 /** Interval between two checkpoints of a lease. */
-const DEFAULT_INTERVAL_MS = 5 * 60 * 1000;
+const INTERVAL_MS = knob('lease-checkpoints.INTERVAL_MS', 5 * 60 * 1000, [100, 500, 500, 900]);
 /** How often leases are checked. */
-const CHECK_INTERVAL_MS = 500;
+const CHECK_INTERVAL_MS = knob('lease-checkpoints.CHECK_INTERVAL_MS', 500, [50, 100]);
 /** Leases per log entry, and entries per check. */
-const MAX_BATCH = 1000;
-const MAX_BATCHES_PER_CHECK = 10;
-
-export interface LeaseCheckpointsOptions {
-  readonly intervalMs?: number;
-}
+const MAX_BATCH = knob('lease-checkpoints.MAX_BATCH', 1000, [1, 2]);
+const MAX_BATCHES_PER_CHECK = knob('lease-checkpoints.MAX_BATCHES_PER_CHECK', 10, [1, 2]);
+relate(
+  'leases are checked at least once between two checkpoints',
+  () => CHECK_INTERVAL_MS.value > 0 && CHECK_INTERVAL_MS.value <= INTERVAL_MS.value,
+);
 
 export interface LeaseCheckpointsDependencies {
   readonly clock: Clock;
@@ -29,15 +30,13 @@ export interface LeaseCheckpointsDependencies {
  * only the leader's lessor schedules checkpoints. It first makes sure that this member is still the leader.
  */
 export class LeaseCheckpoints {
-  readonly #intervalMs: number;
   readonly #dependencies: LeaseCheckpointsDependencies;
   /** When each lease is due, earliest first; the interval is the same for all. */
   readonly #due = new Map<bigint, number>();
   /** Leases whose checkpoint is too low. The next leader would end them too early. */
   readonly #understated = new Set<bigint>();
 
-  constructor(options: LeaseCheckpointsOptions, dependencies: LeaseCheckpointsDependencies) {
-    this.#intervalMs = options.intervalMs ?? DEFAULT_INTERVAL_MS;
+  constructor(dependencies: LeaseCheckpointsDependencies) {
     this.#dependencies = dependencies;
     dependencies.lessor.observe({
       scheduled: (lease) => this.#schedule(lease),
@@ -57,7 +56,7 @@ export class LeaseCheckpoints {
 
   start(): void {
     const { clock } = this.#dependencies;
-    clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS.value);
   }
 
   #schedule(lease: Lease): void {
@@ -65,8 +64,8 @@ export class LeaseCheckpoints {
       lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
     this.#due.delete(lease.id);
     this.#understated.delete(lease.id);
-    if (leftSeconds * 1000 <= this.#intervalMs) return;
-    this.#due.set(lease.id, this.#dependencies.clock.nowMs() + this.#intervalMs);
+    if (leftSeconds * 1000 <= INTERVAL_MS.value) return;
+    this.#due.set(lease.id, this.#dependencies.clock.nowMs() + INTERVAL_MS.value);
   }
 
   get #hasWork(): boolean {
@@ -90,10 +89,10 @@ export class LeaseCheckpoints {
     const { requests } = this.#dependencies;
     const corrections = this.#corrections();
     if (corrections.length > 0) requests.checkpointLeases(corrections);
-    for (let batches = 0; batches < MAX_BATCHES_PER_CHECK; batches++) {
+    for (let batches = 0; batches < MAX_BATCHES_PER_CHECK.value; batches++) {
       const checkpoints = this.#takeDue();
       if (checkpoints.length > 0) requests.checkpointLeases(checkpoints);
-      if (checkpoints.length < MAX_BATCH) return;
+      if (checkpoints.length < MAX_BATCH.value) return;
     }
   }
 
@@ -101,7 +100,7 @@ export class LeaseCheckpoints {
   #corrections(): LeaseCheckpoint[] {
     const corrections: LeaseCheckpoint[] = [];
     for (const id of this.#understated) {
-      if (corrections.length === MAX_BATCH) break;
+      if (corrections.length === MAX_BATCH.value) break;
       if (this.#dependencies.lessor.get(id) === undefined) this.#understated.delete(id);
       else corrections.push({ id, remainingTtl: 0 });
     }
@@ -113,12 +112,12 @@ export class LeaseCheckpoints {
     const nowMs = clock.nowMs();
     const checkpoints: LeaseCheckpoint[] = [];
     for (const [id, dueMs] of this.#due) {
-      if (dueMs > nowMs || checkpoints.length === MAX_BATCH) break;
+      if (dueMs > nowMs || checkpoints.length === MAX_BATCH.value) break;
       this.#due.delete(id);
       const lease = lessor.get(id);
       if (lease === undefined || lessor.isExpired(lease)) continue;
       // Retry later in case Raft drops the proposal. When it is applied, the lease is scheduled again.
-      this.#due.set(id, nowMs + this.#intervalMs);
+      this.#due.set(id, nowMs + INTERVAL_MS.value);
       // Round up, so that the lease never gets less than its remaining time.
       const remainingTtl = Math.ceil(lessor.remainingMs(lease) / 1000);
       // The lease was just renewed and has its full time, so no checkpoint is needed.

@@ -1,4 +1,5 @@
 import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import {
@@ -9,7 +10,7 @@ import { LeaseInternalRequest, LeaseInternalResponse } from '../../proto/generat
 import type { LeaseTime } from './primary-leases.js';
 
 /** Limit of concurrent requests, and so of connections, to the leader, and of waiting requests. */
-const MAX_CONCURRENT = 16;
+const MAX_CONCURRENT = knob('lease-forwarding.MAX_CONCURRENT', 16, [1, 2]);
 export const MAX_QUEUED = 50_000;
 /** Size limit of the leader's response. A lease may have many keys, but not this many. */
 const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
@@ -32,7 +33,7 @@ export class LeaseExpiredError extends RpcError {
 /** Sends requests about leases, which only the leader can answer, to its peer port. */
 export class LeaseForwarding {
   readonly #queries: Pick<ClusterQueries, 'exchange'>;
-  readonly #slots = new Semaphore(MAX_CONCURRENT, MAX_QUEUED);
+  readonly #slots = new Semaphore(MAX_CONCURRENT.value, MAX_QUEUED);
   /** Each ends the wait for a request that is under way. */
   readonly #underWay = new Set<(reason: Error) => void>();
 

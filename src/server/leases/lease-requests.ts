@@ -1,4 +1,5 @@
 import { EtcdError, isEtcdError } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
@@ -13,9 +14,9 @@ import {
 } from './primary-leases.js';
 
 /** Delay before the next attempt to find or ask the leader. */
-const RETRY_MS = 50;
+const RETRY_MS = knob('lease-requests.RETRY_MS', 50, [10]);
 /** How long to wait for the revocation of an expired lease before the leader is asked again. */
-const EXPIRED_WAIT_MS = 1000;
+const EXPIRED_WAIT_MS = knob('lease-requests.EXPIRED_WAIT_MS', 1000, [0, 50]);
 /** Time limit of a single request to the leader, whose connection may be dead. */
 const MAX_ATTEMPT_MS = 2500;
 
@@ -116,7 +117,7 @@ export class LeaseRequests {
       // continues the lease, and this member may apply entries late.
       const isEnding = error instanceof LeaseExpiredError && driver.leader === leader;
       if (isEnding && lessor.get(id) !== undefined) {
-        const endMs = scope.nowMs() + EXPIRED_WAIT_MS;
+        const endMs = scope.nowMs() + EXPIRED_WAIT_MS.value;
         const caller: Caller = {
           get isGone() {
             return route() === undefined || scope.nowMs() >= endMs;
@@ -173,7 +174,7 @@ export class LeaseRequests {
           if (isEtcdError(error, 'RequestTooManyRequests')) throw error;
         }
       }
-      await scope.sleep(RETRY_MS);
+      await scope.sleep(RETRY_MS.value);
     }
     throw new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
   }

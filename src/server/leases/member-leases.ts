@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Scope } from '../../base/scope.js';
 import type { Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
@@ -69,7 +70,7 @@ export class MemberLeases {
     this.peerAnswers = new PeerLeaseAnswers({ primary });
     this.#expiry = new LeaseExpiry({ ...dependencies, leadership });
     this.#checkpoints = options.checkpoints
-      ? new LeaseCheckpoints({}, { ...dependencies, leadership })
+      ? new LeaseCheckpoints({ ...dependencies, leadership })
       : undefined;
   }
 
@@ -89,11 +90,11 @@ export class MemberLeases {
 }
 
 /** How often the leader checks for expired leases. */
-const CHECK_INTERVAL_MS = 500;
+const CHECK_INTERVAL_MS = knob('member-leases.CHECK_INTERVAL_MS', 500, [20, 100]);
 /** Limit of leases revoked per check, so that a mass expiry does not block clients: 1,000 per second. */
-const MAX_REVOKES_PER_CHECK = 500;
+const MAX_REVOKES_PER_CHECK = knob('member-leases.MAX_REVOKES_PER_CHECK', 500, [1, 2, 5]);
 /** When to propose a revocation again that was lost, for example because the leader changed. */
-const RETRY_MS = 3000;
+const RETRY_MS = knob('member-leases.RETRY_MS', 3000, [1, 100]);
 
 interface LeaseExpiryDependencies {
   readonly lessor: Lessor;
@@ -119,7 +120,7 @@ class LeaseExpiry {
       if (!lessor.hasDue) return;
       if (leadership.isConfirmed) this.#revokeExpired();
       else void this.#revokeOnceConfirmed();
-    }, CHECK_INTERVAL_MS);
+    }, CHECK_INTERVAL_MS.value);
   }
 
   /** Do it right after the confirmation: with a short election timeout, that is too old at the next check. */
@@ -129,7 +130,7 @@ class LeaseExpiry {
 
   #revokeExpired(): void {
     const { lessor, requests } = this.#dependencies;
-    const expired = lessor.takeExpired(MAX_REVOKES_PER_CHECK, RETRY_MS);
+    const expired = lessor.takeExpired(MAX_REVOKES_PER_CHECK.value, RETRY_MS.value);
     if (expired.length > 0) requests.revokeLeases(expired.map(({ id }) => id));
   }
 }
