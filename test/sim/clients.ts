@@ -3,12 +3,14 @@ import { Load } from '../cluster/support/load.js';
 import { checkRegisters } from '../cluster/support/register.js';
 import { checkRevisions } from '../cluster/support/revision-check.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
-import type { Dice } from '../support/dice.js';
+import { Dice } from '../support/dice.js';
 import { Backups } from './backup.js';
 import { SimClient } from './client.js';
 import { isOfKvClient } from './kv/keys.js';
 import { KvClient } from './kv/kv-client.js';
 import { LeaseClient } from './lease-client.js';
+import { LeaseHolders } from './lease-holders.js';
+import { isOfLeaseHolders } from './lease-model.js';
 import type { SimMachine } from './member.js';
 import { PageReader } from './page-reader.js';
 import { PartWatcher } from './part-watcher.js';
@@ -50,6 +52,7 @@ export class Clients {
   readonly #pageReader: PageReader | undefined;
   readonly #undoer: Undoer | undefined;
   readonly #kvClient: KvClient | undefined;
+  readonly #leaseHolders: LeaseHolders | undefined;
   readonly #users: Users | undefined;
   readonly #readers: readonly { readonly failure: unknown; stop(): void }[];
   readonly #machines: () => readonly SimMachine[];
@@ -94,6 +97,10 @@ export class Clients {
     this.leases = Array.from(
       { length: readers.includes('leases') ? leases : 0 },
       (_, number) => new LeaseClient({ number, longestTtlSeconds }, clients, dice, scheduler),
+    );
+    this.#leaseHolders = perhaps(
+      'lease holders',
+      () => new LeaseHolders(machines, new Dice(seed ^ 0x1ea5e), scheduler),
     );
     this.#secondWatcher = perhaps('second watcher', () => new SimWatcher(clients, dice, scheduler));
     const isRoaming = readers.includes('watches of parts');
@@ -192,6 +199,7 @@ export class Clients {
   check(): void {
     this.load.check();
     for (const client of this.leases) client.check(this.#machines());
+    this.#leaseHolders?.check();
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#undoer?.failure !== undefined) throw this.#undoer.failure;
     if (this.#kvClient?.failure !== undefined) throw this.#kvClient.failure;
@@ -205,9 +213,10 @@ export class Clients {
     checkRevisions(
       this.revisions,
       this.load.operations,
-      (key) => isOfUndoer(key) || isOfKvClient(key),
+      (key) => isOfUndoer(key) || isOfKvClient(key) || isOfLeaseHolders(key),
     );
     this.#kvClient?.checkAll(this.revisions, this.load.operations);
+    this.#leaseHolders?.checkAll(this.revisions);
     this.#undoer?.checkAll(this.revisions);
     checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);
@@ -221,6 +230,7 @@ export class Clients {
     this.#isStopped = true;
     await Promise.all([
       this.load.stop(),
+      this.#leaseHolders?.stop(),
       this.#users?.stop(),
       this.#undoer?.stop(),
       this.#kvClient?.stop(),

@@ -13,7 +13,7 @@ const RENEWALS_PER_TTL = 3;
 const RETRY_MS = 200;
 const LEASES_PER_CLIENT = 1_000_000;
 /** A member's clock may be so much too fast, in parts of the whole. */
-const CLOCK_ERROR = 0.02;
+export const CLOCK_ERROR = 0.02;
 
 export interface LeaseClientOptions {
   /** Another one for each. */

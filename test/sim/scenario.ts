@@ -14,6 +14,7 @@ export const READERS = [
   'reads of the past',
   'undo',
   'whole KV API',
+  'lease holders',
 ] as const;
 export type Reader = (typeof READERS)[number];
 
@@ -105,8 +106,9 @@ const SLOW_LOAD_MS = 1500;
 /** These are there in fewer runs: they write all the time, and most of what goes wrong does so without them. */
 const UNDO_PERCENT = 10;
 const KV_PERCENT = 35;
+const LEASE_HOLDERS_PERCENT = 30;
 /** These have dice of their own. */
-const DRAWN_APART: ReadonlySet<Reader> = new Set(['undo', 'whole KV API']);
+const DRAWN_APART: ReadonlySet<Reader> = new Set(['undo', 'whole KV API', 'lease holders']);
 const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
 
 /**
@@ -119,6 +121,9 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   const readers = [...drawn.readers];
   if (new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT)) readers.push('undo');
   if (new Dice(`${seed} KV`).chance(KV_PERCENT)) readers.push('whole KV API');
+  // A disaster may take their leases with it.
+  if (!drawn.hasDisasters && new Dice(`${seed} lease holders`).chance(LEASE_HOLDERS_PERCENT))
+    readers.push('lease holders');
   return { ...drawn, readers };
 }
 

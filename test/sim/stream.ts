@@ -33,6 +33,7 @@ export class SimStream {
   /** The member waits for the client to read, and hears nothing of it meanwhile. */
   #isMemberWaiting = false;
   #unheard: Buffer[] = [];
+  #isCloseUnheard = false;
 
   constructor(process: Life, method: StreamMethod, client: StreamClient, identity: ClientIdentity) {
     this.#process = process;
@@ -64,7 +65,8 @@ export class SimStream {
   /** The client will send nothing more. */
   halfClose(): void {
     this.#process.later(WAY_MS, () => {
-      if (!this.#isOver) this.#receiver.halfClosed();
+      if (this.#isMemberWaiting) this.#isCloseUnheard = true;
+      else if (!this.#isOver) this.#receiver.halfClosed();
     });
   }
 
@@ -101,6 +103,9 @@ export class SimStream {
     this.#isMemberWaiting = false;
     this.#receiver.drained();
     for (const message of this.#unheard.splice(0)) this.#receiver.message(message);
+    if (!this.#isCloseUnheard) return;
+    this.#isCloseUnheard = false;
+    this.#receiver.halfClosed();
   }
 
   #write(message: Buffer): boolean {

@@ -1,6 +1,7 @@
 /** Bugs of who ends leases, and when. */
 import { Lessor } from '../../../src/lease/index.js';
 import { LeadershipCheck } from '../../../src/server/leases/leadership-check.js';
+import { LeaseRequests } from '../../../src/server/leases/lease-requests.js';
 import { Proposals } from '../../../src/server/replication/proposals.js';
 import { RaftDriver } from '../../../src/server/replication/raft-driver.js';
 import { FOLLOWERS_AHEAD, HANDOVERS } from '../themes.js';
@@ -66,5 +67,30 @@ export const LEASE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a former leader goes on ending leases': {
     plant: formerLeadersEndLeases,
     bias: HANDOVERS,
+  },
+  'a key stays attached to its former lease': {
+    plant: instead(Lessor.prototype, 'detach', { value() {} }),
+    bias: { members: 1, readers: ['lease holders'] },
+  },
+  'a new leader overlooks the checkpoints of leases': {
+    plant: instead(Lessor.prototype, 'promote', {
+      value(this: Lessor, extensionMs: number) {
+        promote.call(this, extensionMs);
+        for (const lease of this.idsByExpiry().flatMap((id) => this.get(id) ?? [])) {
+          const { ttlSeconds, remainingTtlSeconds } = lease;
+          lease.expiresAtMs += (ttlSeconds - (remainingTtlSeconds || ttlSeconds)) * 1000;
+        }
+      },
+    }),
+    bias: {
+      ...HANDOVERS,
+      readers: ['lease holders'],
+      server: { ...HANDOVERS.server, leaseCheckpoints: true },
+      limits: { 'lease-checkpoints.INTERVAL_MS': 500 },
+    },
+  },
+  'TimeToLive overlooks keys that a follower has attached': {
+    plant: instead(LeaseRequests.prototype, 'canAnswerNow', { get: () => true }),
+    bias: { ...FOLLOWERS_AHEAD, writers: 1, readers: ['lease holders'] },
   },
 };
