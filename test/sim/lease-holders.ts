@@ -40,11 +40,12 @@ const LONGEST_MIN_TTL_SECONDS = 2;
 const UNKNOWN_PERCENT = 7;
 
 const WEIGHTS = {
-  attach: 24,
+  attach: 12,
+  attachAndAsk: 12,
   change: 10,
   revoke: 6,
   renew: 14,
-  timeToLive: 24,
+  timeToLive: 18,
   list: 8,
   grantTaken: 3,
   grantTooLong: 1,
@@ -142,6 +143,7 @@ export class LeaseHolders {
     const lease = this.#someLease();
     const actions: Record<keyof typeof WEIGHTS, () => Promise<unknown>> = {
       attach: () => this.#attach(lease),
+      attachAndAsk: () => this.#attach(lease).then(() => this.#timeToLive(lease, true)),
       change: () => this.#change(),
       revoke: () => this.#revokeWhileAsking(lease),
       renew: () => this.#renewMany(),

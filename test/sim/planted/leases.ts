@@ -84,6 +84,9 @@ export const LEASE_BUGS: Readonly<Record<string, PlantedBug>> = {
     }),
     bias: {
       ...HANDOVERS,
+      stepMs: [2000, 3000],
+      faults: { 'it is to lead': 1 },
+      leaderPercent: 0,
       readers: ['lease holders'],
       server: { ...HANDOVERS.server, leaseCheckpoints: true },
       limits: { 'lease-checkpoints.INTERVAL_MS': 500 },
