@@ -245,6 +245,20 @@ test('progress is not older than the events that the client already has', async 
   assert.deepEqual(client.lines.slice(2), ['1: 51', '0: progress 50', '1: progress 51']);
 });
 
+test('a watch that is cancelled while its feed ends is not cancelled twice', async () => {
+  const { proxy, connect, streamAt } = start();
+  const client = connect();
+  await client.watch('a');
+  await streamAt(0).created(30);
+  await client.watch('a', { startRevision: 20 });
+  // The first watch moves to the feed of the second one, for whose creation its cancellation waits.
+  await streamAt(0).respond(31, { canceled: true, compactRevision: 10 });
+  await client.cancel(0n);
+  await streamAt(1).respond(32, { created: true, canceled: true, cancelReason: 'denied' });
+  assert.deepEqual(client.lines, ['0: created 30', '-1: canceled 32', '0: canceled 0']);
+  assert.deepEqual(proxy.counts, { watches: 0, feeds: 0 });
+});
+
 test('progress does not wait for watches that have ended', async () => {
   const { connect, streamAt } = start();
   const client = connect();

@@ -149,7 +149,7 @@ export class Feed implements EventSource, EventKeeper {
 
   /** Removes a watch. Without watches, the feed closes. */
   remove(watch: ClientWatch): void {
-    if (!this.watches.delete(watch)) return;
+    if (!this.watches.delete(watch) || this.#isClosed) return;
     if (this.watches.size === 0) this.#close();
     else this.adjustFlow();
   }
@@ -291,10 +291,10 @@ export class Feed implements EventSource, EventKeeper {
   #canceled(response: WatchResponse): void {
     const { header, compactRevision, cancelReason } = response;
     const wantsLogin = LOGIN_REFUSALS.some((text) => cancelReason.includes(text));
-    const watches = [...this.watches];
-    this.watches.clear();
     this.#close();
-    for (const watch of watches) {
+    // The end of one watch lets its client's next request run, which may remove another one from this set.
+    for (const watch of this.watches) {
+      this.watches.delete(watch);
       // Often only the feed needed the compacted revisions: it has had no events for a long time, or other
       // clients than this one are behind.
       if (compactRevision > 0 && watch.skipCompacted(compactRevision)) this.#owner.place(watch);
