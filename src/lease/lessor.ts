@@ -33,7 +33,7 @@ export interface LessorDependencies {
 export interface LessorObserver {
   /** The lease's time starts; called again at each checkpoint of the lease. */
   scheduled(lease: Lease): void;
-  /** The last checkpoint is too low, because the lease was renewed before the checkpoint was applied. */
+  /** The last checkpoint is too low. An etcd that has led before may have forwarded it after a renewal. */
   understated(lease: Lease): void;
   /** The lease is gone. */
   revoked(id: bigint): void;
@@ -90,8 +90,10 @@ export class Lessor {
   readonly revocationWaits: RevocationWaits;
   #leases = new Map<bigint, Lease>();
   readonly #queue = new ExpiryQueue<Lease>();
-  /** Leases with a proposed checkpoint that is not applied yet. */
+  /** Leases with a checkpoint that was proposed after the last {@link clearCheckpoint}. */
   readonly #beingCheckpointed = new Set<bigint>();
+  /** How many calls of {@link clearCheckpoint} are under way, by lease. */
+  readonly #clearings = new Map<bigint, number>();
   #isPrimary = false;
   /** When the leases' time was stopped, and how long it had been stopped before. */
   #pausedSinceMs: number | undefined;
@@ -316,9 +318,27 @@ export class Lessor {
     return expired;
   }
 
-  /** Call it before a checkpoint of the lease is proposed. */
-  expectCheckpoint({ id }: Lease): void {
+  /** Call it before a checkpoint of the lease is proposed. Returns false if none may be proposed now. */
+  expectCheckpoint({ id }: Lease): boolean {
+    if (this.#clearings.has(id)) return false;
     this.#beingCheckpointed.add(id);
+    return true;
+  }
+
+  /**
+   * Calls `clear`, which resolves when its checkpoint of 0 is applied. No other checkpoint is proposed meanwhile: it
+   * would follow in the log, and take from the next leader the time that a renewal promises.
+   */
+  async clearCheckpoint(id: bigint, clear: () => Promise<void>): Promise<void> {
+    this.#clearings.set(id, (this.#clearings.get(id) ?? 0) + 1);
+    try {
+      await clear();
+      this.#beingCheckpointed.delete(id);
+    } finally {
+      const others = (this.#clearings.get(id) ?? 1) - 1;
+      if (others === 0) this.#clearings.delete(id);
+      else this.#clearings.set(id, others);
+    }
   }
 
   /** Whether the next leader may find a checkpoint of this lease, and then grant it only that much time. */
@@ -335,7 +355,6 @@ export class Lessor {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
     lease.remainingTtlSeconds = remainingTtlSeconds;
-    this.#beingCheckpointed.delete(id);
     this.#persist(lease);
     if (!this.#isPrimary) return;
     this.#observer?.scheduled(lease);

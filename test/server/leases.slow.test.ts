@@ -16,11 +16,14 @@ import {
 } from '../../src/peer/index.js';
 import {
   LeaseCheckpointRequest,
+  LeaseGrantRequest,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
+  LeaseRevokeRequest,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { LeaseInternalRequest } from '../../src/proto/generated/leasepb.js';
-import { NOBODY, RequestKind } from '../../src/proto/internal-request.js';
+import { encodeInternalRequest, NOBODY, RequestKind } from '../../src/proto/internal-request.js';
+import { EntryType } from '../../src/raft/index.js';
 import { MemberLeases } from '../../src/server/leases/index.js';
 import { LeadershipCheck } from '../../src/server/leases/leadership-check.js';
 import { LeaseCheckpoints } from '../../src/server/leases/lease-checkpoints.js';
@@ -54,6 +57,10 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
     isRead: true,
     /** Proposals of this member's own are neither committed nor lost yet. */
     isLogSlow: false,
+    /** If set, proposals wait here, in the order of the log. Each function applies one. */
+    unapplied: undefined as (() => void)[] | undefined,
+    /** The entries after `appliedIndex`. */
+    logged: [] as Buffer[],
     sent: [] as (MemberRequest & { url: string })[],
     underWay: 0,
     mostUnderWay: 0,
@@ -70,6 +77,10 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
       lessor.checkpoint(id, remainingTtl);
     }
   };
+  const inOrder = (apply: () => void): void => {
+    if (state.unapplied === undefined) apply();
+    else state.unapplied.push(apply);
+  };
   const leases = new MemberLeases(
     {
       electionTimeoutMs: overrides.electionTimeoutMs ?? 1000,
@@ -85,7 +96,18 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
           return state.isLeader;
         },
         term: 1,
-        entries: () => [],
+        entries: (first, last) =>
+          state.logged
+            .map((data, at) => ({
+              type: EntryType.normal,
+              term: 1,
+              index: state.appliedIndex + 1 + at,
+              data,
+            }))
+            .filter(({ index }) => index >= first && index <= last),
+        get loggedIndex() {
+          return state.appliedIndex + state.logged.length;
+        },
         get committedIndex() {
           return state.committedIndex;
         },
@@ -127,13 +149,15 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
         logger: silentLogger,
         proposals: {
           submit(kind, body, _requester, callback) {
-            propose(kind, body);
-            callback(null, undefined);
+            inOrder(() => {
+              propose(kind, body);
+              callback(null, undefined);
+            });
           },
           submitInBothForms: () => assert.fail('leases have one form'),
           proposeAsLeader: (kind, bodies) => {
             if (state.isLogSlow) return;
-            for (const body of bodies) propose(kind, body);
+            for (const body of bodies) inOrder(() => propose(kind, body));
           },
         },
       }),
@@ -776,6 +800,31 @@ describe('Lease checkpoints', () => {
     assert.equal(leases.requests.renewNow(1n), 900);
   });
 
+  it('do not follow the entry by which a renewal clears them', async () => {
+    const { clock, leases, lessor, lead, state } = createMember({ checkpoints: true });
+    lead();
+    const lease = lessor.grant(1n, 900);
+    clock.advance(599_900);
+    state.unapplied = [];
+    const renewal = leases.requests.renew(1n);
+    await settle();
+    clock.advance(1000);
+    state.unapplied.shift()?.();
+    assert.equal(await renewal, 900);
+    for (const apply of state.unapplied) apply();
+    assert.equal(lease.remainingTtlSeconds, 0);
+  });
+
+  it('on their way are not forgotten when an earlier clearing entry is applied', () => {
+    const { clock, leases, lessor, lead, state } = createMember({ checkpoints: true });
+    lead();
+    lessor.grant(1n, 900);
+    state.isLogSlow = true;
+    clock.advance(300_500);
+    lessor.checkpoint(1n, 0);
+    assert.equal(leases.requests.renewNow(1n), undefined);
+  });
+
   it('are cleared by a renewal, before it is answered', async () => {
     const { leases, lessor, lead, state } = createMember();
     lead();
@@ -791,7 +840,8 @@ describe('Lease checkpoints', () => {
     const { clock, lessor, lead } = createMember();
     const leadership = { isConfirmed: true, confirm: async () => true };
     const requests = { checkpointLeases() {} };
-    const checkpoints = new LeaseCheckpoints({ clock, lessor, leadership, requests });
+    const revocations = { mayBeReplaced: () => false };
+    const checkpoints = new LeaseCheckpoints({ clock, lessor, leadership, revocations, requests });
     lead();
     for (const id of [1n, 2n, 3n]) lessor.grant(id, 900);
     for (const id of [1n, 3n]) lessor.revoke(id);
@@ -805,6 +855,47 @@ describe('Lease checkpoints', () => {
     lessor.demote();
     clock.advance(400_000);
     assert.deepEqual(state.proposed, []);
+  });
+});
+
+describe('A lease whose id is revoked and granted again in entries that are not applied yet', () => {
+  const entry = (kind: RequestKind, body: Buffer): Buffer =>
+    encodeInternalRequest(kind, body, 1, 1, NOBODY);
+  const REPLACEMENT = [
+    entry(RequestKind.leaseRevoke, LeaseRevokeRequest.encode({ id: 1n })),
+    entry(RequestKind.leaseGrant, LeaseGrantRequest.encode({ id: 1n, ttl: 900 })),
+  ];
+
+  it('does not expire: that would end the new lease', () => {
+    const { clock, lessor, lead, state } = createMember();
+    lead();
+    lessor.grant(1n, 2);
+    state.logged = REPLACEMENT;
+    clock.advance(10_000);
+    assert.deepEqual(state.proposed, []);
+  });
+
+  it('gets no checkpoint: that would shorten the new lease', () => {
+    const { clock, lessor, lead, state } = createMember({ checkpoints: true });
+    lead();
+    lessor.grant(1n, 900);
+    state.logged = REPLACEMENT;
+    clock.advance(301_000);
+    assert.deepEqual(state.proposed, []);
+  });
+
+  it('expires if they are refused, though more of them follow', () => {
+    const { clock, lessor, lead, state } = createMember();
+    lead();
+    lessor.grant(1n, 2);
+    state.logged = REPLACEMENT;
+    clock.advance(3000);
+    state.appliedIndex += REPLACEMENT.length;
+    clock.advance(3000);
+    assert.deepEqual(
+      state.proposed.map(({ kind }) => kind),
+      [RequestKind.leaseRevoke],
+    );
   });
 });
 

@@ -4,6 +4,7 @@ import type { Lease, Lessor } from '../../lease/index.js';
 import type { LeaseCheckpoint } from '../../proto/generated/etcdserverpb.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { LeadershipCheck } from './leadership-check.js';
+import type { PendingRevocations } from './pending-revocations.js';
 
 /** Interval between two checkpoints of a lease. */
 const INTERVAL_MS = knob('lease-checkpoints.INTERVAL_MS', 5 * 60 * 1000, [100, 500, 500, 900]);
@@ -21,6 +22,7 @@ export interface LeaseCheckpointsDependencies {
   readonly clock: Clock;
   readonly lessor: Lessor;
   readonly leadership: Pick<LeadershipCheck, 'isConfirmed' | 'confirm'>;
+  readonly revocations: Pick<PendingRevocations, 'mayBeReplaced'>;
   readonly requests: Pick<OwnRequests, 'checkpointLeases'>;
 }
 
@@ -108,7 +110,7 @@ export class LeaseCheckpoints {
   }
 
   #takeDue(): LeaseCheckpoint[] {
-    const { clock, lessor } = this.#dependencies;
+    const { clock, lessor, revocations } = this.#dependencies;
     const nowMs = clock.nowMs();
     const checkpoints: LeaseCheckpoint[] = [];
     for (const [id, dueMs] of this.#due) {
@@ -122,7 +124,7 @@ export class LeaseCheckpoints {
       const remainingTtl = Math.ceil(lessor.remainingMs(lease) / 1000);
       // The lease was just renewed and has its full time, so no checkpoint is needed.
       if (remainingTtl >= lease.ttlSeconds) continue;
-      lessor.expectCheckpoint(lease);
+      if (revocations.mayBeReplaced(lease) || !lessor.expectCheckpoint(lease)) continue;
       checkpoints.push({ id, remainingTtl });
     }
     return checkpoints;

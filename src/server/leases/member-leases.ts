@@ -32,7 +32,7 @@ export interface MemberLeasesDependencies {
   readonly lessor: Lessor;
   readonly driver: Pick<
     RaftDriver,
-    'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'entries'
+    'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'loggedIndex' | 'entries'
   >;
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly cluster: Pick<Cluster, 'member'>;
@@ -68,9 +68,9 @@ export class MemberLeases {
       { ...dependencies, primary, forwarding, leadership },
     );
     this.peerAnswers = new PeerLeaseAnswers({ primary });
-    this.#expiry = new LeaseExpiry({ ...dependencies, leadership });
+    this.#expiry = new LeaseExpiry({ ...dependencies, leadership, revocations });
     this.#checkpoints = options.checkpoints
-      ? new LeaseCheckpoints({ ...dependencies, leadership })
+      ? new LeaseCheckpoints({ ...dependencies, leadership, revocations })
       : undefined;
   }
 
@@ -100,6 +100,7 @@ interface LeaseExpiryDependencies {
   readonly lessor: Lessor;
   readonly clock: Clock;
   readonly leadership: Pick<LeadershipCheck, 'isConfirmed' | 'confirm'>;
+  readonly revocations: Pick<PendingRevocations, 'mayBeReplaced'>;
   readonly requests: Pick<OwnRequests, 'revokeLeases'>;
 }
 
@@ -129,8 +130,10 @@ class LeaseExpiry {
   }
 
   #revokeExpired(): void {
-    const { lessor, requests } = this.#dependencies;
-    const expired = lessor.takeExpired(MAX_REVOKES_PER_CHECK.value, RETRY_MS.value);
+    const { lessor, revocations, requests } = this.#dependencies;
+    const expired = lessor
+      .takeExpired(MAX_REVOKES_PER_CHECK.value, RETRY_MS.value)
+      .filter((lease) => !revocations.mayBeReplaced(lease));
     if (expired.length > 0) requests.revokeLeases(expired.map(({ id }) => id));
   }
 }

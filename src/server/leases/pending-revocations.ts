@@ -1,4 +1,5 @@
-import { LeaseRevokeRequest } from '../../proto/generated/etcdserverpb.js';
+import type { Lease } from '../../lease/index.js';
+import { LeaseGrantRequest, LeaseRevokeRequest } from '../../proto/generated/etcdserverpb.js';
 import { decodeInternalRequest, RequestKind } from '../../proto/internal-request.js';
 import { WireError } from '../../proto/wire.js';
 import { EntryType } from '../../raft/index.js';
@@ -6,19 +7,20 @@ import type { Backend } from '../../storage/backend/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 
 export interface PendingRevocationsDependencies {
-  readonly driver: Pick<RaftDriver, 'term' | 'visibleIndex' | 'entries'>;
+  readonly driver: Pick<RaftDriver, 'term' | 'visibleIndex' | 'loggedIndex' | 'entries'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
 }
 
-/**
- * The revocations that a follower may have answered, and that the leader has not applied yet. Only requests for
- * these leases must wait. If all did, each renewal in a busy cluster would take up to a round trip.
- */
+/** The revocations that are in the leader's log, and that it has not applied yet. */
 export class PendingRevocations {
   readonly #dependencies: PendingRevocationsDependencies;
   /** The index of each lease's last revocation, in the order of the log. */
-  readonly #indexes = new Map<bigint, number>();
+  readonly #revocations = new Map<bigint, number>();
+  /** The same for grants that follow a revocation of their id. */
+  readonly #grants = new Map<bigint, number>();
+  /** The first such grant that {@link mayBeReplaced} has found for a lease. */
+  readonly #awaitedGrants = new WeakMap<Lease, number>();
   #term = 0;
   #searchedIndex = 0;
 
@@ -26,44 +28,69 @@ export class PendingRevocations {
     this.#dependencies = dependencies;
   }
 
+  /**
+   * Whether a follower may have answered a revocation of this lease. Only requests for these leases must wait. If all
+   * did, each renewal in a busy cluster would take up to a round trip.
+   */
   has(id: bigint): boolean {
     const { driver, backend } = this.#dependencies;
-    const { visibleIndex, term } = driver;
-    const appliedIndex = backend.consistentIndex;
-    if (appliedIndex >= visibleIndex) return false;
-    if (term !== this.#term) {
+    const { visibleIndex } = driver;
+    if (backend.consistentIndex >= visibleIndex) return false;
+    this.#searchUpTo(visibleIndex);
+    return this.#revocations.has(id);
+  }
+
+  /**
+   * Whether a new lease may get this one's id before an entry that is proposed now. An expiry or a checkpoint would hit
+   * the new lease then. It is true for one grant only, or requests that are refused could keep a lease for ever.
+   */
+  mayBeReplaced(lease: Lease): boolean {
+    const { driver, backend } = this.#dependencies;
+    this.#searchUpTo(driver.loggedIndex);
+    const index = this.#awaitedGrants.get(lease) ?? this.#grants.get(lease.id);
+    if (index === undefined) return false;
+    this.#awaitedGrants.set(lease, index);
+    return index > backend.consistentIndex;
+  }
+
+  #searchUpTo(last: number): void {
+    const { driver, backend } = this.#dependencies;
+    if (driver.term !== this.#term) {
       // Another leader may have replaced the entries.
-      this.#term = term;
+      this.#term = driver.term;
       this.#searchedIndex = 0;
-      this.#indexes.clear();
+      this.#revocations.clear();
+      this.#grants.clear();
     }
-    this.#forgetUpTo(appliedIndex);
-    this.#search(Math.max(appliedIndex, this.#searchedIndex) + 1, visibleIndex);
-    return this.#indexes.has(id);
-  }
-
-  #forgetUpTo(appliedIndex: number): void {
-    for (const [id, index] of this.#indexes) {
-      if (index > appliedIndex) break;
-      this.#indexes.delete(id);
-    }
-  }
-
-  #search(first: number, last: number): void {
-    for (const { type, index, data } of this.#dependencies.driver.entries(first, last)) {
+    const appliedIndex = backend.consistentIndex;
+    forgetUpTo(this.#revocations, appliedIndex);
+    forgetUpTo(this.#grants, appliedIndex);
+    const first = Math.max(appliedIndex, this.#searchedIndex) + 1;
+    for (const { type, index, data } of driver.entries(first, last)) {
       this.#searchedIndex = index;
-      const id = type === EntryType.normal ? leaseRevokedBy(data) : undefined;
-      if (id === undefined) continue;
-      this.#indexes.delete(id);
-      this.#indexes.set(id, index);
+      const change = type === EntryType.normal ? leaseChangeIn(data) : undefined;
+      if (change === undefined || (change.isGrant && !this.#revocations.has(change.id))) continue;
+      const indexes = change.isGrant ? this.#grants : this.#revocations;
+      indexes.delete(change.id);
+      indexes.set(change.id, index);
     }
   }
 }
 
-function leaseRevokedBy(data: Uint8Array): bigint | undefined {
+function forgetUpTo(indexes: Map<bigint, number>, appliedIndex: number): void {
+  for (const [id, index] of indexes) {
+    if (index > appliedIndex) break;
+    indexes.delete(id);
+  }
+}
+
+/** The lease that an entry grants or revokes. */
+function leaseChangeIn(data: Uint8Array): { id: bigint; isGrant: boolean } | undefined {
   try {
     const { kind, body } = decodeInternalRequest(data);
-    return kind === RequestKind.leaseRevoke ? LeaseRevokeRequest.decode(body).id : undefined;
+    const isGrant = kind === RequestKind.leaseGrant;
+    if (!isGrant && kind !== RequestKind.leaseRevoke) return undefined;
+    return { id: (isGrant ? LeaseGrantRequest : LeaseRevokeRequest).decode(body).id, isGrant };
   } catch (error) {
     // An empty entry, or one of etcd's v2 store.
     if (error instanceof WireError) return undefined;

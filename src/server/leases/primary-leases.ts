@@ -105,7 +105,7 @@ export class PrimaryLeases {
         await this.#lessor.revocationWaits.wait(id, caller);
       } else if (this.#lessor.isCheckpointed(lease)) {
         // The checkpoint would limit the lease's time under the next leader.
-        await this.#requests.clearLeaseCheckpoint(id);
+        await this.#lessor.clearCheckpoint(id, () => this.#requests.clearLeaseCheckpoint(id));
       } else {
         return this.#lessor.renew(id);
       }

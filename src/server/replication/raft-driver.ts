@@ -221,6 +221,11 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#storage.lastIndex();
   }
 
+  /** See {@link RawNode.lastIndex}. */
+  get loggedIndex(): number {
+    return this.#node.lastIndex;
+  }
+
   get lastTerm(): number {
     return this.#storage.term(this.lastIndex) ?? 0;
   }
