@@ -6,11 +6,16 @@
  *     npm run sim -- --minutes 60 --small         only the seeds that make limits small
  *     npm run sim -- --minutes 60 --witness       only two members with a witness
  *     npm run sim -- --minutes 60 --disasters     only runs with disasters; --features: the same clusters without
+ *     npm run sim -- --count 400 --themes         each theme in turn, and an ordinary run between two
+ *     npm run sim -- --count 400 --never-run ^mvcc  lists the functions of those files that have not run
+ *     npm run sim -- --count 400 --until-all-run  ends when all that never-run.ts requires have run, or fails
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
  *     npm run sim -- --seed 17 --verbose          and what its members say
  *     npm run sim -- --seed 17 --keep NAME        stores its scenario for the tests
  *     npm run sim -- --scenario NAME              plays a stored one
  */
+// biome-ignore assist/source/organizeImports: it counts only what runs after it is loaded.
+import { neverRun } from './never-run.js';
 import { parseArgs } from 'node:util';
 import { silentLogger } from '../../src/base/logger.js';
 import { PLAN_KINDS } from '../../src/start/plan.js';
@@ -21,6 +26,9 @@ import { COMMANDS } from './recovery/coverage.js';
 import { type Outcome, reduce, simulate } from './run.js';
 import { scenarioOf } from './scenario.js';
 import { Situations } from './situations.js';
+import { THEMES } from './themes.js';
+
+const SEEDS_PER_LOOK = 20;
 
 const { values } = parseArgs({
   options: {
@@ -37,6 +45,9 @@ const { values } = parseArgs({
     numbered: { type: 'boolean', default: false },
     small: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
+    themes: { type: 'boolean', default: false },
+    'never-run': { type: 'string' },
+    'until-all-run': { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -73,12 +84,21 @@ const bias = {
   }),
 };
 if (values.keep !== undefined && most !== 1) throw new Error('--keep takes one seed');
+await neverRun?.loadRequired();
 const situations = new Situations();
 let failures = 0;
 let lives = 0;
 let skipped = 0;
 for (; lives < most && performance.now() < endMs; lives++) {
-  const plan = { ...kept, seed: first + lives * every, bias, without, loggerOf };
+  if (
+    values['until-all-run'] &&
+    lives % SEEDS_PER_LOOK === 0 &&
+    neverRun?.complaints().length === 0
+  )
+    break;
+  const seed = first + lives * every;
+  const theme = values.themes && seed % 2 === 1 && THEMES[(seed >> 1) % THEMES.length];
+  const plan = { ...kept, seed, bias: { ...theme, ...bias }, without, loggerOf };
   if (values.small && Object.keys(scenarioOf(plan.seed, bias).limits ?? {}).length === 0) {
     skipped++;
     continue;
@@ -97,4 +117,10 @@ if (most > 1) {
   const step = every === 1 ? '' : `, every ${every}.`;
   console.log(`${lives - skipped} seeds from ${first} on${step}, ${failures} failed`);
 }
-process.exit(failures === 0 ? 0 : 1);
+if (values['never-run'] !== undefined) {
+  const files = new RegExp(values['never-run']);
+  for (const name of neverRun?.functions() ?? []) if (files.test(name)) console.log(name);
+}
+const complaints = values['until-all-run'] ? (neverRun?.complaints() ?? []) : [];
+for (const complaint of complaints) console.log(complaint);
+process.exit(failures + complaints.length === 0 ? 0 : 1);

@@ -215,7 +215,7 @@ export async function unlessDiskHangs(
   writers: readonly Writer[],
   clock: Clock,
 ): Promise<void> {
-  let cancel = (): void => {};
+  let cancel: (() => void) | undefined;
   const hangs = new Promise<void>((resolve) => {
     cancel = clock.setInterval(() => {
       const nowMs = clock.nowMs();
