@@ -173,7 +173,7 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL for a lagging member',
-    `${Math.floor(truncator.MAX_CATCHUP_BYTES.value / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS)}`,
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES.value / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS.value)}`,
     '`LogTruncator`',
     'headroom',
   ],

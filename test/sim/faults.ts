@@ -7,6 +7,7 @@ import { SimClient } from './client.js';
 import { DAMAGE_FAULTS } from './damage-faults.js';
 import { turnIntoEtcd } from './etcd-data.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
+import { LOG_FAULTS } from './log-faults.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
 import { RECOVERY_FAULTS, recoveryWeights } from './recovery/faults.js';
@@ -226,6 +227,7 @@ const FAULTS = {
     },
   },
   ...DAMAGE_FAULTS,
+  ...LOG_FAULTS,
   ...WITNESS_FAULTS,
   ...RECOVERY_FAULTS,
   'it was an earlier version, and is upgraded': {

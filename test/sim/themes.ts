@@ -185,6 +185,32 @@ export const DAMAGED_FILES: Bias = {
   server: { electionTicks: 3, backendBatchIntervalMs: 2000, backendBatchLimit: 10_000 },
 };
 
+/** Disks with hardly any free space. */
+export const FULL_DISKS: Bias = {
+  members: 3,
+  steps: 3,
+  stepMs: [3000, 8000],
+  faultMs: [3000, 6000],
+  faults: { 'its disk is short of room': 1 },
+};
+
+/** Followers that need the leader's disk or its snapshot while disks hang or are full. */
+const STARVED: Bias = {
+  members: 3,
+  steps: 2,
+  stepMs: [100, 500],
+  faults: {
+    "a follower has missed much, and the leader's disk hangs when it returns": 2,
+    'a follower has room for a snapshot, but not for the log': 2,
+    'it publishes its URLs as etcd 3.4 does': 1,
+  },
+  writers: 1,
+  longestPauseMs: 300,
+  readers: [],
+  limits: { 'peer-rooms.WAL_PATIENCE_MS': 1000 },
+  server: { snapshotCount: 10, snapshotCatchupEntries: 1, walSegmentBytes: 4096, electionTicks: 3 },
+};
+
 /** Two members that turn to a slow witness at the same time. Not a theme: any run may have a witness. */
 export const PAIRS: Bias = {
   members: 2,
@@ -225,4 +251,6 @@ export const THEMES: readonly Bias[] = [
   CUT_OFF,
   DAMAGE,
   DAMAGED_FILES,
+  { ...FULL_DISKS, steps: 1, writers: 1, longestPauseMs: 300, readers: [] },
+  STARVED,
 ];

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import type { Cluster, Member } from '../../membership/index.js';
 import type { ClusterQueries, RoomReport, RoomState } from '../../peer/index.js';
 import type { PeerLink } from '../peer-link.js';
@@ -7,7 +8,7 @@ import type { LogHolds } from '../snapshots/index.js';
 
 const ASK_INTERVAL_MS = 250;
 /** A reader of the WAL that has stood still for this long is not waited for. A restart takes less. */
-export const WAL_PATIENCE_MS = 15_000;
+export const WAL_PATIENCE_MS = knob('peer-rooms.WAL_PATIENCE_MS', 15_000, [1000]);
 /** Stands for the backup and the receivers of snapshots. No member has this id. */
 const HOLDS = 0n;
 /** An etcd does not say, and takes every entry. */
@@ -51,7 +52,7 @@ export class PeerRooms {
     const { clock, holds } = this.#dependencies;
     const pauseMs = clock.nowMs() - this.#askedMs;
     if (pauseMs < ASK_INTERVAL_MS) return;
-    if (pauseMs > WAL_PATIENCE_MS / 2) this.#known.clear();
+    if (pauseMs > WAL_PATIENCE_MS.value / 2) this.#known.clear();
     this.#askedMs = clock.nowMs();
     this.#note(this.#knownOf(HOLDS), holds.lowest);
     for (const other of this.all) void this.#askOne(other);
@@ -73,7 +74,11 @@ export class PeerRooms {
     return cluster.members().flatMap((member) => {
       if (peers.activeSinceMs(member.id) === undefined) return [];
       const { report, movedMs = Infinity } = this.#known.get(member.id) ?? {};
-      return { ...member, ...report, standsStill: clock.nowMs() - movedMs >= WAL_PATIENCE_MS };
+      return {
+        ...member,
+        ...report,
+        standsStill: clock.nowMs() - movedMs >= WAL_PATIENCE_MS.value,
+      };
     });
   }
 
@@ -82,7 +87,8 @@ export class PeerRooms {
     const { clock, storage } = this.#dependencies;
     let neededIndex = Infinity;
     for (const { report, index, movedMs } of this.#known.values()) {
-      if (index + 1 < storage.oldestIndex() || clock.nowMs() - movedMs >= WAL_PATIENCE_MS) continue;
+      if (index + 1 < storage.oldestIndex() || clock.nowMs() - movedMs >= WAL_PATIENCE_MS.value)
+        continue;
       if (counts(report?.state)) neededIndex = Math.min(neededIndex, index);
     }
     return neededIndex;

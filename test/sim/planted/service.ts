@@ -4,8 +4,7 @@ import { Proposals } from '../../../src/server/replication/proposals.js';
 import { ServiceState } from '../../../src/server/service-state.js';
 import { DiskRoom } from '../../../src/server/space/disk-room.js';
 import { Backend } from '../../../src/storage/backend/index.js';
-import type { Bias } from '../scenario.js';
-import { AHEAD_OF_DISKS, CUTS } from '../themes.js';
+import { AHEAD_OF_DISKS, CUTS, FULL_DISKS } from '../themes.js';
 import { instead, type PlantedBug } from './plant.js';
 
 const { takeRefusal } = DiskRoom.prototype;
@@ -21,14 +20,6 @@ export const SERVES_AT_ONCE = instead(Proposals.prototype, 'submit', {
     submit.apply(this, request);
   },
 });
-
-const FULL_DISKS: Bias = {
-  members: 3,
-  steps: 3,
-  stepMs: [3000, 8000],
-  faultMs: [3000, 6000],
-  faults: { 'its disk is short of room': 1 },
-};
 
 export const SERVICE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member leaves service for entries that nobody has committed': {
