@@ -4,6 +4,7 @@ import { checkRegisters } from '../cluster/support/register.js';
 import { checkRevisions } from '../cluster/support/revision-check.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
 import { Dice } from '../support/dice.js';
+import { ApiWatcher } from './api-watcher.js';
 import { Backups } from './backup.js';
 import { SimClient } from './client.js';
 import { isOfKvClient } from './kv/keys.js';
@@ -15,6 +16,7 @@ import type { SimMachine } from './member.js';
 import { PageReader } from './page-reader.js';
 import { PartWatcher } from './part-watcher.js';
 import { readingThePast } from './past-reads.js';
+import { isOfQuotaKeeper, QuotaKeeper } from './quota-keeper.js';
 import type { Reader, Scenario } from './scenario.js';
 import type { Scheduler } from './scheduler.js';
 import { isOfUndoer, Undoer } from './undoer.js';
@@ -53,6 +55,8 @@ export class Clients {
   readonly #undoer: Undoer | undefined;
   readonly #kvClient: KvClient | undefined;
   readonly #leaseHolders: LeaseHolders | undefined;
+  readonly #apiWatcher: ApiWatcher | undefined;
+  readonly #quotaKeeper: QuotaKeeper | undefined;
   readonly #users: Users | undefined;
   readonly #readers: readonly { readonly failure: unknown; stop(): void }[];
   readonly #machines: () => readonly SimMachine[];
@@ -109,6 +113,14 @@ export class Clients {
     this.#users = perhaps('users', () => new Users(machines, this.#putAs, dice, scheduler));
     this.#undoer = perhaps('undo', () => new Undoer(clients, dice, scheduler));
     this.#kvClient = perhaps('whole KV API', () => new KvClient(this, seed, scheduler));
+    this.#apiWatcher = perhaps(
+      'whole Watch API',
+      () => new ApiWatcher(machines, this, new Dice(seed ^ 0x3a7c), scheduler),
+    );
+    this.#quotaKeeper = perhaps(
+      'quotas',
+      () => new QuotaKeeper(machines, new Dice(seed ^ 0x9074), scheduler),
+    );
     if (readers.includes('reads of the past'))
       this.#pastIsRead = this.#readThePast(dice, scheduler);
     const all = [this.#watcher, this.#secondWatcher, this.#partWatcher, this.#pageReader];
@@ -192,7 +204,8 @@ export class Clients {
   haveHeardOf(revision: number): boolean {
     if (!this.#hasOneHistory) return true;
     if (this.seenRevision < revision) return false;
-    return this.#partWatcher.hasHeardOf(revision);
+    const watchers = [this.#partWatcher, this.#apiWatcher];
+    return watchers.map((each) => each?.hasHeardOf(revision) ?? true).every(Boolean);
   }
 
   /** Throws what anybody has found wrong. */
@@ -203,6 +216,8 @@ export class Clients {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#undoer?.failure !== undefined) throw this.#undoer.failure;
     if (this.#kvClient?.failure !== undefined) throw this.#kvClient.failure;
+    this.#apiWatcher?.check();
+    this.#quotaKeeper?.check();
     if (this.backups.failure !== undefined) throw this.backups.failure;
     for (const { failure } of this.#readers) if (failure !== undefined) throw failure;
   }
@@ -213,7 +228,8 @@ export class Clients {
     checkRevisions(
       this.revisions,
       this.load.operations,
-      (key) => isOfUndoer(key) || isOfKvClient(key) || isOfLeaseHolders(key),
+      (key) =>
+        isOfUndoer(key) || isOfKvClient(key) || isOfLeaseHolders(key) || isOfQuotaKeeper(key),
     );
     this.#kvClient?.checkAll(this.revisions, this.load.operations);
     this.#leaseHolders?.checkAll(this.revisions);
@@ -221,6 +237,7 @@ export class Clients {
     checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);
     this.#partWatcher.checkAll();
+    this.#apiWatcher?.checkAll();
     this.#pageReader?.checkAll(this.revisions);
     this.backups.checkAll(this.revisions);
   }
@@ -234,6 +251,7 @@ export class Clients {
       this.#users?.stop(),
       this.#undoer?.stop(),
       this.#kvClient?.stop(),
+      this.#quotaKeeper?.stop(),
       this.#pastIsRead,
     ]);
   }
@@ -241,5 +259,6 @@ export class Clients {
   /** No more watches and lists. */
   stopReading(): void {
     for (const reader of this.#readers) reader.stop();
+    this.#apiWatcher?.stop();
   }
 }

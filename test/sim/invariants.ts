@@ -72,6 +72,9 @@ export class Invariants {
       if (server === undefined) continue;
       if (server.isLeader) this.#checkOne(this.#leaders, server.term, name, 'leaders of term');
       const { appliedIndex, store, lessor } = server;
+      const { total, unsynced } = store.watcherCounts;
+      if (unsynced < 0 || unsynced > total)
+        throw new Error(`${life} counts ${unsynced} slow watchers among ${total}`);
       // The state of a snapshot is on its way in.
       if (!store.isReadable) continue;
       if (machine.service !== undefined) {

@@ -15,6 +15,8 @@ export const READERS = [
   'undo',
   'whole KV API',
   'lease holders',
+  'whole Watch API',
+  'quotas',
 ] as const;
 export type Reader = (typeof READERS)[number];
 
@@ -107,8 +109,16 @@ const SLOW_LOAD_MS = 1500;
 const UNDO_PERCENT = 10;
 const KV_PERCENT = 35;
 const LEASE_HOLDERS_PERCENT = 30;
+const WATCH_PERCENT = 30;
+const QUOTAS_PERCENT = 15;
 /** These have dice of their own. */
-const DRAWN_APART: ReadonlySet<Reader> = new Set(['undo', 'whole KV API', 'lease holders']);
+const DRAWN_APART: ReadonlySet<Reader> = new Set([
+  'undo',
+  'whole KV API',
+  'lease holders',
+  'whole Watch API',
+  'quotas',
+]);
 const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
 
 /**
@@ -124,6 +134,8 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   // A disaster may take their leases with it.
   if (!drawn.hasDisasters && new Dice(`${seed} lease holders`).chance(LEASE_HOLDERS_PERCENT))
     readers.push('lease holders');
+  if (new Dice(`${seed} watch`).chance(WATCH_PERCENT)) readers.push('whole Watch API');
+  if (new Dice(`${seed} quotas`).chance(QUOTAS_PERCENT)) readers.push('quotas');
   return { ...drawn, readers };
 }
 

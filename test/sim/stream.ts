@@ -1,7 +1,9 @@
 import { GrpcCode } from '../../src/base/errors.js';
+import { invariant } from '../../src/base/invariant.js';
 import {
   bytesOf,
   type ClientIdentity,
+  type Message,
   type StreamMethod,
   type StreamReceiver,
 } from '../../src/transport/handler.js';
@@ -21,6 +23,10 @@ export interface StreamClient {
 
 /** A stream between a client and a process. */
 export class SimStream {
+  /** The transport takes a message in parts of this size, as when its window is small. */
+  partBytes = Number.POSITIVE_INFINITY;
+  /** So many of the next writes throw, as when there is no memory for a buffer. */
+  failingWrites = 0;
   readonly #process: Life;
   readonly #client: StreamClient;
   readonly #receiver: StreamReceiver;
@@ -42,7 +48,7 @@ export class SimStream {
     this.#receiver = method.open({
       metadata: () => undefined,
       client: identity,
-      write: (message) => this.#write(bytesOf(message)),
+      write: (message) => this.#write(this.#bytesOf(message)),
       end: (error) => {
         process.later(WAY_MS, () => {
           if (this.#isOver) return;
@@ -106,6 +112,23 @@ export class SimStream {
     if (!this.#isCloseUnheard) return;
     this.#isCloseUnheard = false;
     this.#receiver.halfClosed();
+  }
+
+  #bytesOf(message: Message): Buffer {
+    if (this.failingWrites > 0) {
+      this.failingWrites--;
+      throw new Error('Array buffer allocation failed');
+    }
+    if (Buffer.isBuffer(message) || message.length <= this.partBytes) return bytesOf(message);
+    // The gateway reads a large message twice.
+    const copy = message.again?.();
+    const bytes = Buffer.alloc(message.length);
+    for (let at = 0; at < bytes.length; at += this.partBytes) {
+      message.read(bytes, at, Math.min(this.partBytes, bytes.length - at));
+    }
+    // A member survives a write that throws, so only a failed invariant would be noticed.
+    invariant(copy === undefined || bytesOf(copy).equals(bytes), 'a message reads the same twice');
+    return bytes;
   }
 
   #write(message: Buffer): boolean {
