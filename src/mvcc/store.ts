@@ -320,14 +320,13 @@ export class MvccStore {
     return this.hub.notify(unnotified);
   }
 
-  private count({ ranges, puts, deletes, putBytes }: Transaction): void {
+  private count({ puts, deletes, putBytes }: Transaction): void {
     const { counts } = this;
-    counts.ranges += ranges;
     counts.puts += puts;
     counts.deletes += deletes;
     counts.putBytes += putBytes;
     // Like etcd, count only transactions with several operations.
-    if (ranges + puts + deletes > 1) counts.transactions++;
+    if (puts + deletes > 1) counts.transactions++;
   }
 
   /** Reads a range at once. Throws {@link CompactedError} and {@link FutureRevisionError}. */

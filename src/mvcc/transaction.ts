@@ -7,9 +7,9 @@ import type { TreePosition } from './key-index/key-tree.js';
 import { type LeafNode, NODE_CAPACITY } from './key-index/key-tree-nodes.js';
 import { type KeyRange, type KeySpan, keyRange } from './key-range.js';
 import type { KeySpace } from './key-space.js';
-import { countLive, readRange } from './range-read.js';
+import { countLive } from './range-read.js';
 import { readRecordMeta } from './record.js';
-import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
+import type { WriteTransaction } from './types.js';
 
 /**
  * Limit of changes that are listed for the watchers. A list of some millions would not fit into V8's heap. With
@@ -63,7 +63,6 @@ export class Transaction implements WriteTransaction {
   private lastDeletedKey = '';
   changes = 0;
   /** Number of operations so far, whether they found a key or not. */
-  ranges = 0;
   puts = 0;
   deletes = 0;
   /** Total size of the keys and values that were put. */
@@ -207,12 +206,6 @@ export class Transaction implements WriteTransaction {
       else this.note(space.delete(this.base + 1, this.changes, leaf.entryAt(index)));
     }
     if (count > 0) space.tree.adjustLive(leaf.keyAt(from), -count, this.base + 1);
-  }
-
-  range(options: RangeOptions): RangeResult {
-    this.endSingleDeletions();
-    this.ranges++;
-    return readRange(this.space, options, this.revision);
   }
 
   /** A costly check: the index says of the keys changed last what their last records say. */

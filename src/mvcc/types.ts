@@ -213,7 +213,7 @@ export interface RangeResult {
   count: number;
   /** Whether the limit excluded keys. */
   more: boolean;
-  /** The store's current revision (or the transaction's) at the time of the read. */
+  /** The store's current revision at the time of the read. */
   revision: number;
 }
 
@@ -286,7 +286,7 @@ export interface KeyCursor extends KeyState {
  * cannot fail, so the caller must validate the entry first. After an exception the store is unusable.
  */
 export interface WriteTransaction {
-  /** The revision that reads in the transaction see: the current one, plus one after the first change. */
+  /** The revision of the transaction: the current one, plus one after the first change. */
   readonly revision: number;
   /** Number of changes so far. */
   readonly changes: number;
@@ -297,8 +297,6 @@ export interface WriteTransaction {
    * the number of deleted keys.
    */
   deleteRange(start: string, end: string): number;
-  /** Reads a range, including the transaction's own changes. Throws the same errors as `MvccStore.range`. */
-  range(options: RangeOptions): RangeResult;
   /**
    * Like {@link deleteRange}, but processes only about `limit` keys. Returns where to continue, or undefined
    * at the end. Other work may run in between: reads see the revision before the transaction until it is

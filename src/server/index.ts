@@ -6,7 +6,6 @@ export {
   hasRevisionFilters,
   isDefaultOrdering,
   rangeOptionsOf,
-  readRange,
   streamRange,
 } from './kv/range.js';
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';

@@ -4,9 +4,9 @@ import type { MvccStore } from '../../src/mvcc/index.js';
 import { RangeRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import type { Init } from '../../src/proto/wire.js';
-import { readRange } from '../../src/server/index.js';
 import { Dice } from '../support/dice.js';
 import { MemoryStore } from './memory-store.js';
+import { readRange } from './read-range.js';
 import { finish, openStore, put, remove } from './support.js';
 
 const pod = (number: number) => `pods/${String(number).padStart(6, '0')}`;

@@ -16,11 +16,12 @@ import {
   TxnRequest,
 } from '../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../src/proto/wire.js';
-import { readRange, readTxn, streamRange } from '../../src/server/index.js';
+import { readTxn, streamRange } from '../../src/server/index.js';
 import { answerDeleteRange } from '../../src/server/kv/answer.js';
 import { ValueSort } from '../../src/server/kv/value-sort.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { MemoryStore } from './memory-store.js';
+import { readRange } from './read-range.js';
 import { describeRecord, openStore, put, remove } from './support.js';
 
 const KEYS = 3000;

@@ -51,16 +51,20 @@ function randomOperations(random: Random): ModelOperation[] {
 function transact(store: MvccStore, model: Model, operations: readonly ModelOperation[]): void {
   const deletions = model.transact(operations);
   const transaction = store.begin();
+  const counts: number[] = [];
   for (const operation of operations) {
     if (operation.kind === 'put') {
       transaction.put(operation.key, Buffer.from(operation.value), operation.lease);
     } else {
       assert.equal(transaction.deleteRange(operation.start, operation.end), deletions.shift());
     }
-    const seen = transaction.range({ start: '\0', end: '\0' });
-    assert.equal(seen.count, seen.records.length);
+    counts.push(transaction.changes);
   }
   assert.equal(finish(store, transaction), model.revision);
+  for (const changes of counts) {
+    const seen = store.range({ start: '\0', end: '\0', changes });
+    assertRange(seen, model.range('\0', '\0', model.revision, changes), 0);
+  }
 }
 
 function assertRange(result: RangeResult, expected: Buffer[], limit: number): void {

@@ -22,7 +22,7 @@ test('a transaction that changes nothing makes no revision', async () => {
   assert.equal(finish(store, store.begin()), 2);
 });
 
-test('all changes of a transaction share its revision, and it reads its own writes', async () => {
+test('all changes of a transaction share its revision, and the states between them can be read', async () => {
   const store = await openStore(new MemoryStore());
   put(store, 'old', '0');
   const transaction = store.begin();
@@ -31,12 +31,13 @@ test('all changes of a transaction share its revision, and it reads its own writ
   assert.equal(transaction.revision, 3);
   transaction.put('b', Buffer.from('2'), 0n);
   assert.equal(transaction.deleteRange('old', ''), 1);
-  const seen = transaction.range(all);
+  assert.equal(finish(store, transaction), 3);
+  const seen = store.range(all);
   assert.deepEqual(seen.records.map(describeRecord), ['a=1@3/3/1', 'b=2@3/3/1']);
   assert.equal(seen.revision, 3);
-  assert.equal(transaction.range({ ...all, revision: 2 }).count, 1, 'the past stays visible');
-  assert.equal(finish(store, transaction), 3);
-  assert.equal(store.revision, 3);
+  const between = store.range({ ...all, changes: 1 }).records.map(describeRecord);
+  assert.deepEqual(between, ['a=1@3/3/1', 'old=0@2/2/1']);
+  assert.equal(store.range({ ...all, revision: 2 }).count, 1, 'the past stays visible');
 });
 
 test('an update keeps the create revision, a new life begins at version 1', async () => {

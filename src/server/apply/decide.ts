@@ -27,7 +27,7 @@ import {
   decideMemberAttributes,
   plainChange,
 } from './changes/cluster.js';
-import { decideCompaction, decideDeleteRange, decidePut, decideRange } from './changes/kv.js';
+import { decideCompaction, decideDeleteRange, decidePut } from './changes/kv.js';
 import { decideLeaseCheckpoint, decideLeaseGrant, decideLeaseRevoke } from './changes/lease.js';
 import { decideTxn } from './changes/txn.js';
 
@@ -75,7 +75,8 @@ export function decide(
       const request = RangeRequest.decode(body);
       refuseIfRaised(context, 0);
       if (auth.isEnabled) access.checkRange(requester, request);
-      return decideRange(context, request);
+      // Only the logs of old members contain ranges, so no client of this member waits for the records.
+      return plainChange(context, () => {});
     }
     case RequestKind.compaction:
       refuseIfRaised(context, 0);

@@ -83,36 +83,25 @@ export function rangeAtOnce(
 }
 
 /**
- * Reads a range: at once if it is small, otherwise in several turns, at the revision of the call. Throws or
- * rejects with the errors for compacted and future revisions.
+ * Reads a range: at once if it is small, otherwise in several turns, at the revision of the call. Records on disk
+ * come as a stream, which the caller must release. Throws or rejects with the errors for compacted and future
+ * revisions.
  */
-export function readRange(
-  store: MvccStore,
-  request: RangeRequest,
-): RangeResult | Promise<RangeResult> {
-  return rangeAtOnce(store, request) ?? readLong(store, request, rangeInSteps);
-}
-
-/** Like {@link readRange}, but records on disk come as a stream, which the caller must release. */
 export function streamRange(
   store: MvccStore,
   request: RangeRequest,
 ): StreamedRange | Promise<StreamedRange> {
-  return rangeAtOnce(store, request) ?? readLong(store, request, streamInSteps);
+  return rangeAtOnce(store, request) ?? readLong(store, request);
 }
 
-function readLong<T>(
-  store: MvccStore,
-  request: RangeRequest,
-  inSteps: (store: MvccStore, request: RangeRequest, state: StateOptions, slice: Slice) => Steps<T>,
-): T | Promise<T> {
-  if (!store.isReadable) return store.whenReadable().then(() => readLong(store, request, inSteps));
+function readLong(store: MvccStore, request: RangeRequest): StreamedRange | Promise<StreamedRange> {
+  if (!store.isReadable) return store.whenReadable().then(() => readLong(store, request));
   const newest = store.revision;
   const isOlder = request.revision > 0;
   if (isOlder) checkRevision(request, newest, store.compactedRevision);
   const revision = isOlder ? request.revision : newest;
-  return store.inTurns(function* (slice): Steps<T> {
-    const read = yield* inSteps(store, request, { revision }, slice);
+  return store.inTurns(function* (slice): Steps<StreamedRange> {
+    const read = yield* streamInSteps(store, request, { revision }, slice);
     return { ...read, revision: newest };
   }, revision);
 }
@@ -126,17 +115,6 @@ function* streamInSteps(
   const read = yield* chooseRecords(store, request, state, slice);
   if (read.records.storedCount === 0) return read;
   return { ...read, records: store.streamRecords([read.records], state.revision) };
-}
-
-function* rangeInSteps(
-  store: MvccStore,
-  request: RangeRequest,
-  state: StateOptions,
-  slice: Slice,
-): Steps<RangeResult> {
-  const read = yield* chooseRecords(store, request, state, slice);
-  yield* store.loadRecords(read.records, slice);
-  return read;
 }
 
 /**

@@ -7,10 +7,8 @@ import type {
   CompactionRequest,
   DeleteRangeRequest,
   PutRequest,
-  RangeRequest,
 } from '../../../proto/generated/etcdserverpb.js';
 import { answerDeleteRange, answerPut } from '../../kv/answer.js';
-import { readRange } from '../../kv/range.js';
 import type { ApplyResult } from '../../kv/results.js';
 import { putCost } from '../../state/quota.js';
 import type { ApplyContext, Change } from '../change.js';
@@ -97,18 +95,6 @@ export function decideDeleteRange(context: ApplyContext, request: DeleteRangeReq
     exceedsQuota: false,
     commit: () => commitWrites(context, [write]),
     answer: () => answerDeleteRange(store, request, write.trace.deleted, before),
-  };
-}
-
-/**
- * Only logs written by old members contain ranges. They change nothing, and are read only if a client waits
- * for the result.
- */
-export function decideRange({ store }: ApplyContext, request: RangeRequest): Change {
-  return {
-    exceedsQuota: false,
-    commit: () => undefined,
-    answer: () => readRange(store, request),
   };
 }
 
