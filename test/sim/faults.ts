@@ -7,6 +7,7 @@ import { SimClient } from './client.js';
 import { DAMAGE_FAULTS } from './damage-faults.js';
 import { turnIntoEtcd } from './etcd-data.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
+import { KV_FAULTS, kvWeights } from './kv/faults.js';
 import { LOG_FAULTS } from './log-faults.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
@@ -433,6 +434,7 @@ const FAULTS = {
       simulation.invite(dice);
     },
   },
+  ...KV_FAULTS,
   'nothing happens': { weight: 5, strike() {} },
 } satisfies Readonly<Record<string, Fault>>;
 
@@ -456,7 +458,11 @@ const NOT_WITH_DISASTERS = [
 ];
 
 function usualWeights(simulation: Simulation): Readonly<Record<string, number>> {
-  const weights: Record<string, number> = { ...WEIGHTS, ...recoveryWeights(simulation) };
+  const weights: Record<string, number> = {
+    ...WEIGHTS,
+    ...recoveryWeights(simulation),
+    ...kvWeights(simulation),
+  };
   if (simulation.scenario.hasDisasters) for (const name of NOT_WITH_DISASTERS) weights[name] = 0;
   return weights;
 }

@@ -111,6 +111,8 @@ const KV_PERCENT = 35;
 const LEASE_HOLDERS_PERCENT = 30;
 const WATCH_PERCENT = 30;
 const QUOTAS_PERCENT = 15;
+/** Of the runs with small limits and the KV client, at least so many apply its entries over several turns. */
+const LARGE_ENTRIES_PERCENT = 60;
 /** These have dice of their own. */
 const DRAWN_APART: ReadonlySet<Reader> = new Set([
   'undo',
@@ -130,7 +132,7 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   if (bias.readers !== undefined) return drawn;
   const readers = [...drawn.readers];
   if (new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT)) readers.push('undo');
-  if (new Dice(`${seed} KV`).chance(KV_PERCENT)) readers.push('whole KV API');
+  if (hasKvClient(seed)) readers.push('whole KV API');
   // A disaster may take their leases with it.
   if (!drawn.hasDisasters && new Dice(`${seed} lease holders`).chance(LEASE_HOLDERS_PERCENT))
     readers.push('lease holders');
@@ -139,10 +141,15 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   return { ...drawn, readers };
 }
 
+const hasKvClient = (seed: number): boolean => new Dice(`${seed} KV`).chance(KV_PERCENT);
+
 function limitsOf(seed: number, { limits = {} }: Bias): Limits {
   const dice = new Dice(`${seed} limits`);
   if (!dice.chance(SMALL_LIMITS_PERCENT)) return limits;
-  return drawLimits(seed, dice.oneOf(SMALL_KNOBS_PERCENTS), limits);
+  const percent = dice.oneOf(SMALL_KNOBS_PERCENTS);
+  const hasLargeEntries = hasKvClient(seed) && dice.chance(LARGE_ENTRIES_PERCENT);
+  const turns = hasLargeEntries && { 'change.KEYS_PER_TURN': dice.oneOf([1, 2, 5]) };
+  return drawLimits(seed, percent, { ...turns, ...limits });
 }
 
 function withoutUndo(seed: number, bias: Bias): Scenario {

@@ -91,6 +91,8 @@ export class Simulation {
     members: readonly string[],
     isSpare?: boolean,
   ) => SimMachine;
+  /** They are called after every happening of a step. */
+  readonly #lookouts = new Set<() => void>();
   #spares = 0;
   /** The one that passes, and how much had happened before it. */
   #second = { endMs: 0, happenings: 0 };
@@ -292,6 +294,7 @@ export class Simulation {
     await this.scheduler.runUntil(
       () => {
         this.check();
+        for (const look of this.#lookouts) look();
         return isStruck && this.scheduler.nowMs >= endMs;
       },
       durationMs + (this.scenario.hasDisasters ? RESCUE_MS : LONGEST_WAIT_MS),
@@ -324,6 +327,19 @@ export class Simulation {
     } while (!condition());
     await this.scheduler.sleep(delayMs);
     if (!this.areFaultsOver) run();
+  }
+
+  /** Resolves right after the happening with which a condition holds, however briefly, or after `longestMs`. */
+  asSoonAs(condition: () => boolean, longestMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        this.#lookouts.delete(look);
+        resolve();
+      };
+      const look = (): void => (condition() ? end() : undefined);
+      this.#lookouts.add(look);
+      this.scheduler.after(longestMs, end);
+    });
   }
 
   /** The machine is lost with its disk, and replaced; not if the cluster would be lost with it. */
@@ -428,6 +444,8 @@ export class Simulation {
       () => this.#all((server) => listOf(judgeQuorum(server).found)).flat().length === 0,
       'a finding about members, quorum or witness stays',
     );
+    const compactions = this.#all(({ store }) => store.whenCompactionsDone());
+    await this.#complete(Promise.all(compactions), 'a compaction does not end');
     const ledger = this.#ledger;
     if (ledger !== undefined) await this.#complete(untilReady(this, ledger), '/readyz is not ok');
     this.rescuer?.stop();
@@ -488,5 +506,6 @@ const memberAt = (name: string): InitialMember => ({ name, peerUrls: [urlOf(name
 /** Nobody waits for a member, watches anything, or has left something to be written. */
 function isAtRest({ store, backend, raft }: GuardedServer): boolean {
   const { total, streams } = store.watcherCounts;
-  return raft.proposals.waitingCount + total + streams + backend.unflushedBytes === 0;
+  const { openStreams: lists } = store.readCounts;
+  return raft.proposals.waitingCount + total + streams + lists + backend.unflushedBytes === 0;
 }

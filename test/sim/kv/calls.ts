@@ -1,6 +1,6 @@
 /** The ways in which a request of the KV service reaches a member. All reject with `GrpcError`. */
 import assert from 'node:assert/strict';
-import { EtcdError, GrpcCode } from '../../../src/base/errors.js';
+import { GrpcCode } from '../../../src/base/errors.js';
 import {
   KV,
   RangeRequest,
@@ -15,6 +15,8 @@ import type { SimClient } from '../client.js';
 import type { Scheduler } from '../scheduler.js';
 
 export const TIMEOUT = { timeoutMs: 1000 };
+/** A learner answers nobody, and a read ends when users or roles change. */
+const ASK_AGAIN = /not supported for learner|revision of auth store is old/;
 const NO_RESPONSE = {
   responseRange: undefined,
   responsePut: undefined,
@@ -36,34 +38,53 @@ export async function callUnary(client: SimClient, op: RequestOp): Promise<Respo
   return { ...NO_RESPONSE, responseTxn: await client.call(txn, requestTxn as TxnRequest, TIMEOUT) };
 }
 
-/** Joins the chunks of RangeStream. It reads none in the first `pauseMs`. */
+/** A call with one request and any number of messages in return. It reads none in the first `pauseMs`. */
+export function callForMessages(
+  client: SimClient,
+  path: string,
+  request: Buffer,
+  { timeoutMs, pauseMs = 0 }: { readonly timeoutMs: number; readonly pauseMs?: number },
+  scheduler: Scheduler,
+): Promise<Buffer[]> {
+  const messages: Buffer[] = [];
+  return new Promise((resolve, reject) => {
+    const stream = client.open(path, {
+      take: (message) => messages.push(message),
+      ended(reason, code) {
+        if (reason === '') resolve(messages);
+        else reject(new GrpcError(ASK_AGAIN.test(reason) ? GrpcCode.unavailable : code, reason));
+      },
+    });
+    stream?.send(request);
+    stream?.halfClose();
+    if (pauseMs > 0) stream?.stopReading();
+    scheduler.after(pauseMs, () => stream?.goOnReading());
+    scheduler.after(stream ? timeoutMs : 0, () => {
+      stream?.cancel();
+      reject(new GrpcError(GrpcCode.deadlineExceeded, 'deadline exceeded'));
+    });
+  });
+}
+
+/** Joins the chunks of RangeStream. */
 export async function callStream(
   client: SimClient,
   request: RangeRequest,
   pauseMs: number,
   scheduler: Scheduler,
 ): Promise<ResponseOp> {
-  const chunks: RangeResponse[] = [];
-  await new Promise<void>((resolve, reject) => {
-    const stream = client.open(KV.methods.rangeStream.path, {
-      take: (bytes) =>
-        chunks.push(RangeStreamResponse.decode(bytes).rangeResponse as RangeResponse),
-      ended(reason, code) {
-        // A learner answers nobody; a client goes to another member then.
-        const isLearner = reason === new EtcdError('NotSupportedForLearner').message;
-        if (reason === '') resolve();
-        else reject(new GrpcError(isLearner ? GrpcCode.unavailable : code, reason));
-      },
-    });
-    stream?.send(RangeRequest.encode(request));
-    stream?.halfClose();
-    if (pauseMs > 0) stream?.stopReading();
-    scheduler.after(pauseMs, () => stream?.goOnReading());
-    scheduler.after(stream ? TIMEOUT.timeoutMs : 0, () => {
-      stream?.cancel();
-      reject(new GrpcError(GrpcCode.deadlineExceeded, 'deadline exceeded'));
-    });
-  });
+  const { path } = KV.methods.rangeStream;
+  const options = { ...TIMEOUT, pauseMs };
+  const messages = await callForMessages(
+    client,
+    path,
+    RangeRequest.encode(request),
+    options,
+    scheduler,
+  );
+  const chunks = messages.map(
+    (bytes) => RangeStreamResponse.decode(bytes).rangeResponse as RangeResponse,
+  );
   assert.equal(
     chunks.findIndex(({ header }) => header),
     chunks.length - 1,

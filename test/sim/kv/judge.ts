@@ -7,6 +7,9 @@ import { FIRST_REVISION, type Revisions } from '../../cluster/support/revisions.
 import { isOfKvClient } from './keys.js';
 import { changeText, type Effect, KvModel } from './model.js';
 
+/** The most that a transaction may write by keeping values, without the rest of their records. */
+const MAX_KEPT_BYTES = 63 << 20;
+
 /** A valid request and its outcome. With neither a response nor a refusal, it may have happened or not. */
 export interface KvCall {
   readonly op: RequestOp;
@@ -18,6 +21,8 @@ export interface KvCall {
   /** The member's compacted revision at the call, and at its return. */
   readonly compactedBefore: number;
   compactedAfter: number;
+  /** The cluster's version was below 3.7, or not known, at the call or at its return. */
+  isOlderCluster: boolean;
   /** Its outermost header has only the revision. */
   response?: ResponseOp;
   refusal?: string;
@@ -142,10 +147,18 @@ export class KvJudge {
     // A stream ends when its revision is compacted.
     const isOvertaken = call.isStreamed && (op.requestRange?.revision || lowest) < compactedAfter;
     if (isOvertaken && refusal === new EtcdError('Compacted').message) return;
+    // The member weighs the values as it has them, however far it is behind.
+    const isTooLarge = refusal === new EtcdError('RequestTooLarge').message;
+    for (let base = FIRST_REVISION; isTooLarge && base <= highest; base++) {
+      if (this.#model.keptBytes(op, base) > MAX_KEPT_BYTES) return;
+    }
+    // For older members, the ranges of both branches are checked before the transaction is proposed.
+    const { success = [], failure = [] } = (call.isOlderCluster && op.requestTxn) || {};
+    const suspects = [op, ...[...success, ...failure].filter((each) => each.requestRange)];
     for (let base = lowest; base <= highest; base++) {
       for (const compacted of [compactedBefore, compactedAfter]) {
-        const effect = this.#model.run(op, base, compacted);
-        if (effect instanceof EtcdError && effect.message === refusal) return;
+        const effects = suspects.map((each) => this.#model.run(each, base, compacted));
+        if (effects.some((each) => each instanceof EtcdError && each.message === refusal)) return;
       }
     }
     assert.fail(`refused without a reason in revisions ${lowest} to ${highest}: ${describe(call)}`);

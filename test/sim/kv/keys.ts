@@ -1,7 +1,14 @@
+import { PREFIX_RULES } from '../../../src/base/quota-rule.js';
+
 /** The keys of the client of the whole KV API. No other key comes after them, so it may delete ranges without an end. */
 export const PREFIX = '~~/';
 
-export const isOfKvClient = (key: string): boolean => key.startsWith(PREFIX);
+/** These may have a quota, which is stored under {@link RULE_KEY}. */
+export const TENANT_PREFIX = `${PREFIX}tenant/`;
+export const RULE_KEY = PREFIX_RULES + TENANT_PREFIX;
+
+export const isOfKvClient = (key: string): boolean =>
+  key.startsWith(PREFIX) || key.startsWith(RULE_KEY);
 
 /** Nobody grants it. */
 export const MISSING_LEASE = 0x4b56_0000n;

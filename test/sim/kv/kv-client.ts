@@ -7,6 +7,7 @@ import {
   type RequestOp,
   type ResponseOp,
 } from '../../../src/proto/generated/etcdserverpb.js';
+import { supports } from '../../../src/server/index.js';
 import type { Operation } from '../../cluster/support/operations.js';
 import type { Revisions } from '../../cluster/support/revisions.js';
 import { Dice } from '../../support/dice.js';
@@ -15,6 +16,7 @@ import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Scheduler } from '../scheduler.js';
 import { callStream, callUnary, TIMEOUT } from './calls.js';
+import { Census } from './census.js';
 import { headerOf, type KvCall, KvJudge } from './judge.js';
 import { MISSING_LEASE } from './keys.js';
 import { KvRequests } from './requests.js';
@@ -26,12 +28,24 @@ const LONGEST_PAUSES_MS = [100, 200, 400];
 /** Long runs are mostly waits. The pauses grow by their first length with each such number of calls. */
 const CALLS_PER_SLOWDOWN = 100;
 const LONGEST_STREAM_PAUSE_MS = 100;
+/** A caller who gives up does so in one of the first turns. */
+const SHORT_TIMEOUT_MS = 0.005;
+/** In so many runs the tenant has a quota; also in all that have users, for whom a refusal takes another way. */
+const QUOTA_PERCENT = 20;
+const RETRY_MS = 100;
 const LEASES = 2;
 /** A lease outlasts every request that names it, and ends by itself if a revocation is lost. */
 const LEASE_TTL_SECONDS = 40;
 const LEASE_USE_MS = 10_000;
 
-const WEIGHTS = { unary: 84, stream: 12, compaction: 4 } as const;
+const WEIGHTS = {
+  unary: 410,
+  stream: 55,
+  compaction: 20,
+  usage: 12,
+  metrics: 6,
+  keeping: 1,
+} as const;
 
 /** After these a request may have happened or not. */
 const OPEN_OUTCOMES: ReadonlySet<number> = new Set([
@@ -39,6 +53,11 @@ const OPEN_OUTCOMES: ReadonlySet<number> = new Set([
   GrpcCode.resourceExhausted,
   GrpcCode.unavailable,
 ]);
+
+/** After these it has not. */
+const TURNED_AWAY = (['NoSpace', 'RequestTooManyRequests'] as const).map(
+  (name) => new EtcdError(name).message,
+);
 
 export interface KvCluster {
   readonly machines: readonly SimMachine[];
@@ -56,7 +75,8 @@ export class KvClient {
   readonly #scheduler: Scheduler;
   readonly #known = { revision: 1, leases: [] as bigint[] };
   readonly #requests: KvRequests;
-  readonly #calls: KvCall[] = [];
+  readonly #calls = new Set<KvCall>();
+  readonly #census = new Census();
   /** When each lease was asked for. */
   readonly #leases = new Map<bigint, number>();
   readonly #endedLeases = new Set<bigint>();
@@ -81,53 +101,87 @@ export class KvClient {
 
   /** `whole` must be complete. `others` are the requests of the other clients. */
   checkAll(whole: Revisions, others: readonly Operation[]): void {
-    new KvJudge(whole, this.#calls, others).check(this.#endedLeases);
+    new KvJudge(whole, [...this.#calls], others).check(this.#endedLeases);
+    this.#census.checkAll(whole);
   }
 
   async #run(): Promise<void> {
     const dice = this.#dice;
     const longestPauseMs = dice.oneOf(LONGEST_PAUSES_MS);
+    const wantsQuota = dice.chance(QUOTA_PERCENT);
+    let hasRule = false;
     while (!this.#isStopped) {
-      const slowdown = 1 + this.#calls.length / CALLS_PER_SLOWDOWN;
+      const slowdown = 1 + this.#calls.size / CALLS_PER_SLOWDOWN;
       await this.#scheduler.sleep(dice.below(longestPauseMs) * slowdown);
       this.#renewLeases();
+      const hasUsers = this.#cluster.machines.some(({ server }) => server?.auth.isEnabled);
+      if (!hasRule && (wantsQuota || hasUsers)) {
+        hasRule = true;
+        await this.#insist(this.#requests.rule());
+      }
       for (let left = dice.between(1, MOST_AT_ONCE); left > 0; left--) {
-        this.#begin((machine) => this.#ask(machine));
+        void this.#begin((machine) => this.#ask(machine));
         await this.#scheduler.sleep(dice.below(3));
       }
     }
     await Promise.all(this.#underWay);
+    // A quota has a watcher, and nothing may be left of the clients.
+    if (hasRule) await this.#insist(this.#requests.noRule());
     for (const id of this.#leases.keys()) this.#revoke(id);
     await Promise.all(this.#underWay);
   }
 
   /** Does something at a machine that serves, beside all else that is under way. */
-  #begin(work: (machine: SimMachine) => Promise<void>): void {
+  #begin(work: (machine: SimMachine) => Promise<void>): Promise<void> | undefined {
     const machine = this.#dice.pick(this.#cluster.machines.filter(({ service }) => service));
-    if (machine === undefined) return;
+    if (machine === undefined) return undefined;
     const working = work(machine)
       .catch((error: unknown) => {
         if (!isOpen(error)) this.failure ??= error;
       })
       .finally(() => this.#underWay.delete(working));
     this.#underWay.add(working);
+    return working;
+  }
+
+  /** Repeats a request until it has an answer. */
+  async #insist(op: RequestOp): Promise<void> {
+    for (let isDone = false; !isDone; await this.#scheduler.sleep(isDone ? 0 : RETRY_MS)) {
+      await this.#begin(async (machine) => {
+        await this.#send(machine, op);
+        isDone = true;
+      });
+    }
+  }
+
+  #send(machine: SimMachine, op: RequestOp): Promise<void> {
+    return this.#record(machine, op, false, callUnary(this.#clientOf(machine), op));
   }
 
   #clientOf(machine: SimMachine): SimClient {
     return new SimClient(machine, this.#scheduler);
   }
 
-  #ask(machine: SimMachine): Promise<void> {
+  async #ask(machine: SimMachine): Promise<void> {
     const dice = this.#dice;
     const client = this.#clientOf(machine);
     const kind = dice.weighted(WEIGHTS);
     if (kind === 'compaction') return this.#compact(machine);
+    if (kind === 'metrics') return machine.server && this.#census.scrape(machine.server);
+    if (kind === 'usage') {
+      const timeoutMs = dice.chance(30) ? SHORT_TIMEOUT_MS : TIMEOUT.timeoutMs;
+      return this.#census.askForUsage(client, timeoutMs, this.#scheduler);
+    }
+    if (kind === 'keeping') {
+      for (const op of this.#requests.keepingTooMuch()) await this.#send(machine, op);
+      return;
+    }
     if (kind === 'unary') {
       const op = this.#requests.next();
       const invalid = invalidity(op);
       if (invalid !== undefined)
         return refused(callUnary(client, op), new EtcdError(invalid).message);
-      return this.#record(machine, op, false, callUnary(client, op));
+      return this.#send(machine, op);
     }
     const op = this.#requests.streamed();
     const range = op.requestRange as RangeRequest;
@@ -143,7 +197,9 @@ export class KvClient {
     isStreamed: boolean,
     answer: Promise<ResponseOp>,
   ): Promise<void> {
-    const store = machine.server?.store;
+    const { store, cluster } = machine.server ?? {};
+    const isOlderCluster = (): boolean =>
+      supports(cluster?.version, 'rangesOfTransactions') !== true;
     const call: KvCall = {
       op,
       isStreamed,
@@ -152,8 +208,9 @@ export class KvClient {
       returnedAtMs: Number.POSITIVE_INFINITY,
       compactedBefore: store?.compactedRevision ?? 0,
       compactedAfter: 0,
+      isOlderCluster: isOlderCluster(),
     };
-    this.#calls.push(call);
+    this.#calls.add(call);
     try {
       call.response = await answer;
       const header = Object.assign(headerOf(call.response) ?? { revision: 0 }, {
@@ -163,10 +220,13 @@ export class KvClient {
       });
       this.#known.revision = Math.max(this.#known.revision, header.revision);
     } catch (error) {
+      if (error instanceof GrpcError && TURNED_AWAY.includes(error.details))
+        this.#calls.delete(call);
       if (isOpen(error) || !(error instanceof GrpcError)) throw error;
       call.refusal = error.details;
     }
     call.returnedAtMs = this.#scheduler.nowMs;
+    call.isOlderCluster ||= isOlderCluster();
     call.compactedAfter = store?.compactedRevision ?? 0;
   }
 
@@ -194,7 +254,7 @@ export class KvClient {
       if (nowMs > askedAtMs + LEASE_USE_MS + TIMEOUT.timeoutMs) this.#revoke(id);
     }
     if (leases.length >= LEASES || this.#leases.size >= 2 * LEASES) return;
-    this.#begin(async (machine) => {
+    void this.#begin(async (machine) => {
       const id = MISSING_LEASE + BigInt(++this.#grants);
       this.#leases.set(id, nowMs);
       const request = { id, ttl: LEASE_TTL_SECONDS };
@@ -205,7 +265,7 @@ export class KvClient {
 
   #revoke(id: bigint): void {
     this.#endedLeases.add(id);
-    this.#begin(async (machine) => {
+    void this.#begin(async (machine) => {
       await this.#clientOf(machine)
         .call(Lease.methods.leaseRevoke, { id }, TIMEOUT)
         .catch((error: GrpcError) => {

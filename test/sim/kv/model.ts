@@ -50,6 +50,13 @@ export class KvModel {
     return state;
   }
 
+  /** The size of the values that puts keep, in all branches. */
+  keptBytes({ requestPut: put, requestTxn: txn }: RequestOp, revision: number): number {
+    if (put?.ignoreValue) return this.stateAt(revision).get(`${put.key}`)?.value.length ?? 0;
+    const ops = txn ? [...txn.success, ...txn.failure] : [];
+    return ops.reduce((sum, op) => sum + this.keptBytes(op, revision), 0);
+  }
+
   /** Runs a valid request on the state at `base`; returns the error if it is refused. */
   run(op: RequestOp, base: number, compactedRevision: number): Effect | EtcdError {
     const execution = new Execution(this, base, compactedRevision);

@@ -8,7 +8,7 @@ import {
 } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../../src/proto/wire.js';
 import type { Dice } from '../../support/dice.js';
-import { MISSING_LEASE, PREFIX } from './keys.js';
+import { MISSING_LEASE, PREFIX, RULE_KEY, TENANT_PREFIX } from './keys.js';
 import { invalidity, MAX_TXN_OPS } from './validation.js';
 
 const NO_END = Buffer.from([0]);
@@ -19,6 +19,9 @@ const VALUES = ['', 'v', 'vv', 'w', LONG, `${LONG}a${LONG}`, `${LONG}b${LONG}`];
 const UNIQUE_VALUE_BYTES = [4, 300] as const;
 const LARGE_VALUE_BYTES = 9000;
 const MOST_BULK_KEYS = 40;
+/** A tree of so many levels keeps a value of this size so often that it would write more than 64 MiB. */
+const KEPT_LEVELS = 10;
+const KEPT_VALUE_BYTES = 66_000;
 const LONGEST_PAST = 12;
 
 const WEIGHTS = {
@@ -30,6 +33,7 @@ const WEIGHTS = {
   fill: 12,
   touch: 5,
   deleteEach: 3,
+  tenant: 8,
   malformed: 3,
 } as const;
 
@@ -82,6 +86,28 @@ export class KvRequests {
     });
   }
 
+  /** Gives the tenant a quota that refuses many of its writes. */
+  rule(): RequestOp {
+    const value = Buffer.from(
+      this.#dice.oneOf(['{"writesPerSecond":0}', '{"writesPerSecond":0}', '{"bytes":200}']),
+    );
+    return whole({ requestPut: { key: Buffer.from(RULE_KEY), value } });
+  }
+
+  noRule(): RequestOp {
+    return whole({ requestDeleteRange: { key: Buffer.from(RULE_KEY) } });
+  }
+
+  /** Puts a large value, keeps it in very many branches of a transaction, and deletes it. */
+  keepingTooMuch(): RequestOp[] {
+    const key = this.#key();
+    let tree: Init<RequestOp> = { requestPut: { key, ignoreValue: true } };
+    for (let level = 0; level < KEPT_LEVELS; level++)
+      tree = { requestTxn: { success: [tree], failure: [tree] } };
+    const put = { requestPut: { key, value: Buffer.alloc(KEPT_VALUE_BYTES, 'k') } };
+    return [put, tree, { requestDeleteRange: { key } }].map(whole);
+  }
+
   #make(kind: keyof typeof WEIGHTS): Init<RequestOp> {
     switch (kind) {
       case 'range':
@@ -105,9 +131,18 @@ export class KvRequests {
         }));
       case 'deleteEach':
         return this.#each(this.#bulk(), (key) => ({ requestDeleteRange: { key } }));
+      case 'tenant':
+        return this.#ofTenant();
       case 'malformed':
         return this.#malformed();
     }
+  }
+
+  #ofTenant(): Init<RequestOp> {
+    const key = Buffer.from(`${TENANT_PREFIX}${this.#dice.below(2)}`);
+    const put = { requestPut: this.#plainPut(key) };
+    const choices = [put, { requestTxn: { success: [put] } }, { requestDeleteRange: { key } }];
+    return this.#dice.oneOf<Init<RequestOp>>(choices);
   }
 
   #bulk(): readonly Buffer[] {

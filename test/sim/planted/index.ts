@@ -1,6 +1,7 @@
 /** Bugs that are put in on purpose, to see that simulations find them. */
 import { APPLY_BUGS } from './apply.js';
 import { KNOWN_BUGS } from './known.js';
+import { KV_BUGS } from './kv.js';
 import { LEASE_BUGS } from './leases.js';
 import type { PlantedBug } from './plant.js';
 import { RAFT_BUGS } from './raft.js';
@@ -22,6 +23,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...START_BUGS,
   ...KNOWN_BUGS,
   ...UNDO_BUGS,
+  ...KV_BUGS,
   ...SERVICE_BUGS,
   ...APPLY_BUGS,
 };
