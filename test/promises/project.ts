@@ -13,6 +13,7 @@ export const COMMITS = [
   '0a10b94b',
   'cf445dfd',
   'a1384cf1',
+  '9c301e89',
 ];
 
 /** The built package under test; another checkout shows that a test is true to its commit. */
