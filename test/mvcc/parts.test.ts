@@ -251,9 +251,10 @@ describe('the interval tree', () => {
     const tree = new IntervalTree<number>();
     for (let number = 0; number < 4096; number++)
       tree.add(String(number + 10000), undefined, number);
-    assert.ok(tree.height <= 17, `height ${tree.height}`);
+    const height = (): number => Reflect.get(tree, 'root').height;
+    assert.ok(height() <= 17, `height ${height()}`);
     for (let number = 0; number < 4096; number += 2)
       tree.remove(String(number + 10000), undefined, number);
-    assert.ok(tree.height <= 16, `height ${tree.height}`);
+    assert.ok(height() <= 16, `height ${height()}`);
   });
 });

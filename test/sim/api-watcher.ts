@@ -26,8 +26,10 @@ const MOST_WATCHES = 10;
 const IDS = [1n, 2n, 3n, 5n, -7n, 2n ** 62n];
 const LONGEST_PAST = 60;
 const LONGEST_FUTURE = 5;
-/** Watches begin at this interval while a compaction is under way, so that it overtakes one that catches up. */
-const RACE_INTERVAL_MS = 0.4;
+/** A watch begins again at this interval while a compaction is under way, so that it is overtaken as it catches up. */
+const RACE_INTERVAL_MS = 0.2;
+const RACE_ROUNDS = 20;
+const RACE_ID = 9n;
 
 const WEIGHTS = {
   create: 24,
@@ -38,8 +40,8 @@ const WEIGHTS = {
   'read the revision': 6,
   'stop reading': 4,
   'go on reading': 12,
-  compact: 1,
-  'fail to write': 1,
+  compact: 2,
+  'fail to write': 2,
 } as const;
 
 /** What the other clients know. */
@@ -170,17 +172,19 @@ export class ApiWatcher {
       case 'compact':
         return this.#raceCompaction(session);
       case 'fail to write':
-        return session.failWrites(dice.oneOf([1, 1, 2]));
+        return session.failWrites(dice.between(1, 3), dice.oneOf([0, 60, 60, 100]));
     }
   }
 
   async #raceCompaction(session: WatchSession): Promise<void> {
     const revision = this.#past.seenRevision - this.#dice.below(3);
-    if (revision <= session.compactedRevision) return;
+    if (session.user !== 'root' || revision <= session.compactedRevision) return;
     session.client.call(KV.methods.compact, { revision }).catch(this.#failUnlessRefused);
-    for (let left = MOST_WATCHES; left > 0 && session.compactedRevision < revision; left--) {
-      const startRevision = Math.max(1, session.compactedRevision, revision - LONGEST_PAST);
-      session.create({ ...this.#wish(session), startRevision });
+    const startRevision = Math.max(1, session.compactedRevision, revision - 2 * LONGEST_PAST);
+    const wish = { ...this.#wish(session), ...RESOURCE, watchId: RACE_ID, startRevision };
+    for (let left = RACE_ROUNDS; left > 0 && session.compactedRevision < revision; left--) {
+      session.cancel(RACE_ID);
+      session.create(wish);
       await this.#scheduler.sleep(RACE_INTERVAL_MS);
     }
   }

@@ -2,7 +2,7 @@ import type { ServerOptions } from '../../src/server/index.js';
 import { Dice } from '../support/dice.js';
 import { drawLimits, type Limits } from '../support/limits.js';
 import type { FaultName } from './faults.js';
-import { AFTERSHOCKS, THEMES } from './themes.js';
+import { AFTERSHOCKS, SMALL_THEMES, THEMES } from './themes.js';
 
 /** Who may use a cluster, beside those who write, and one who watches everything. */
 export const READERS = [
@@ -97,6 +97,7 @@ const SMALL_LIMITS_PERCENT = 50;
 const SMALL_KNOBS_PERCENTS = [20, 50, 90];
 const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
+const SMALL_THEME_PERCENT = 10;
 const PAIR_PERCENT = 5;
 const FEATURES_PERCENT = 20;
 const NUMBERED_PERCENT = 30;
@@ -127,7 +128,8 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  * What a seed has in store. Most runs are short, with one fault or two: what goes wrong in a long one mostly goes
  * wrong in a short one too, and many of these pass in the same time.
  */
-export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
+export function scenarioOf(seed: number, given: Bias = {}): Scenario {
+  const bias = smallThemeOf(seed, given) ?? given;
   const drawn = { ...withoutUndo(seed, bias), limits: limitsOf(seed, bias) };
   if (bias.readers !== undefined) return drawn;
   const readers = [...drawn.readers];
@@ -142,6 +144,13 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
 }
 
 const hasKvClient = (seed: number): boolean => new Dice(`${seed} KV`).chance(KV_PERCENT);
+
+/** Only for seeds that make limits small anyway, and of which nothing else is asked. */
+function smallThemeOf(seed: number, given: Bias): Bias | undefined {
+  const dice = new Dice(`${seed} small theme`);
+  const isFree = Object.keys(given).length === 0 && Object.keys(limitsOf(seed, {})).length > 0;
+  return isFree && dice.chance(SMALL_THEME_PERCENT) ? dice.pick(SMALL_THEMES) : undefined;
+}
 
 function limitsOf(seed: number, { limits = {} }: Bias): Limits {
   const dice = new Dice(`${seed} limits`);

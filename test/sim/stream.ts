@@ -25,8 +25,8 @@ export interface StreamClient {
 export class SimStream {
   /** The transport takes a message in parts of this size, as when its window is small. */
   partBytes = Number.POSITIVE_INFINITY;
-  /** So many of the next writes throw, as when there is no memory for a buffer. */
-  failingWrites = 0;
+  /** So many of the next writes of at least this size throw, as when there is no memory for a buffer. */
+  failingWrites = { count: 0, leastBytes: 0 };
   readonly #process: Life;
   readonly #client: StreamClient;
   readonly #receiver: StreamReceiver;
@@ -115,8 +115,8 @@ export class SimStream {
   }
 
   #bytesOf(message: Message): Buffer {
-    if (this.failingWrites > 0) {
-      this.failingWrites--;
+    if (this.failingWrites.count > 0 && message.length >= this.failingWrites.leastBytes) {
+      this.failingWrites.count--;
       throw new Error('Array buffer allocation failed');
     }
     if (Buffer.isBuffer(message) || message.length <= this.partBytes) return bytesOf(message);

@@ -238,6 +238,30 @@ export const AFTERSHOCKS: Bias = {
   server: { snapshotCount: 1000, scrubIntervalMs: 1000 },
 };
 
+/** Watchers catch up in many turns, from a disk that fails, while compactions overtake them. */
+export const LAGGING_WATCHERS: Bias = {
+  members: 1,
+  steps: 4,
+  stepMs: [500, 1500],
+  faultMs: [200, 800],
+  faults: { 'its store cannot be read': 1, 'nothing happens': 1 },
+  writers: 2,
+  longestPauseMs: 60,
+  readers: ['whole Watch API', 'quotas', 'users'],
+  limits: {
+    'catch-up.MAX_FAILURES': 3,
+    'catch-up.RETRY_MS': 10,
+    'defaults.SLICE_WORK': 1,
+    'revision-ring.INITIAL_CAPACITY': 4,
+    'revision-ring.MAX_CAPACITY': 16,
+    'watch-outbox.MAX_BLOCK_BYTES': 1,
+    'watch-outbox.MAX_WAITING_BYTES': 1,
+  },
+};
+
+/** Themes that need several small limits at once, which chance seldom brings together. */
+export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS];
+
 /** Any of them may be the theme of a run. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,

@@ -24,6 +24,7 @@ export interface WatchSessionOptions {
 /** One Watch stream at one member, with the model that checks its responses. */
 export class WatchSession implements MemberFacts {
   readonly model = new WatchModel(this);
+  readonly user: WatchSessionOptions['user'];
   readonly client: SimClient;
   readonly stream: SimStream | undefined;
   readonly rights: Rights[] = [];
@@ -32,7 +33,6 @@ export class WatchSession implements MemberFacts {
   isOver = false;
   readonly #machine: SimMachine;
   readonly #server: GuardedServer;
-  readonly #user: WatchSessionOptions['user'];
   #isHalfClosed = false;
   #failure: unknown;
 
@@ -44,7 +44,7 @@ export class WatchSession implements MemberFacts {
   ) {
     this.#machine = machine;
     this.#server = server;
-    this.#user = user;
+    this.user = user;
     this.client = new SimClient(machine, scheduler, user);
     this.#noteRights();
     if (user !== 'root') server.auth.observe({ changed: () => this.#noteRights() });
@@ -109,10 +109,10 @@ export class WatchSession implements MemberFacts {
     this.stream?.send(WatchRequest.encode({ createRequest: { key: Buffer.from('late') } }));
   }
 
-  /** The member finds no memory for its next responses. */
-  failWrites(count: number): void {
+  /** The member finds no memory for its next responses of at least this size. */
+  failWrites(count: number, leastBytes: number): void {
     this.mayLoseEvents = true;
-    if (this.stream !== undefined) this.stream.failingWrites = count;
+    if (this.stream !== undefined) this.stream.failingWrites = { count, leastBytes };
   }
 
   close(): void {
@@ -131,8 +131,8 @@ export class WatchSession implements MemberFacts {
   #noteRights(): void {
     if (this.isOver) return;
     const { auth, store } = this.#server;
-    const isFree = this.#user === 'root' || !auth.isEnabled;
-    const hasRole = auth.user(this.#user)?.roles.includes('group') === true;
+    const isFree = this.user === 'root' || !auth.isEnabled;
+    const hasRole = auth.user(this.user)?.roles.includes('group') === true;
     this.rights.push({
       revision: store.revision,
       allow: ({ key, rangeEnd }) =>

@@ -14,7 +14,7 @@ const MAX_WAITING_BYTES = knob('watch-outbox.MAX_WAITING_BYTES', 256 * 1024, [1,
  * More events at a time are copied only while they are sent. As one block they would take twice the memory, and
  * nothing else could run while it is assembled.
  */
-const MAX_BLOCK_BYTES = knob('watch-outbox.MAX_BLOCK_BYTES', 8 * 1024 * 1024, [60, 60, 300]);
+const MAX_BLOCK_BYTES = knob('watch-outbox.MAX_BLOCK_BYTES', 8 * 1024 * 1024, [1, 60, 300]);
 // Events that are too large for a block are written at once, so all that wait must have been sent before them.
 relate(
   'a long response overtakes no waiting events',

@@ -35,11 +35,6 @@ export class IntervalTree<T> {
   collect(key: string, found: T[]): void {
     collectBelow(this.root, key, found);
   }
-
-  /** The height of the tree, for tests. */
-  get height(): number {
-    return heightOf(this.root);
-  }
 }
 
 function collectBelow<T>(node: Link<T>, key: string, found: T[]): void {

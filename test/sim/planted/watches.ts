@@ -1,21 +1,52 @@
 /** Bugs of who hears of which change, also after compactions. */
+import { WatchOutbox } from '../../../src/api/watch/watch-outbox.js';
 import type { WatchSink } from '../../../src/mvcc/index.js';
 import { KeyEntry } from '../../../src/mvcc/key-index/key-entry.js';
-import { CatchUp } from '../../../src/mvcc/watch/catch-up.js';
+import { CatchUp, type CatchUpDependencies } from '../../../src/mvcc/watch/catch-up.js';
 import { WatchHub } from '../../../src/mvcc/watch/hub.js';
 import { Notifier } from '../../../src/mvcc/watch/notifier.js';
+import type { Pass } from '../../../src/mvcc/watch/pass.js';
 import { ProgressTimer } from '../../../src/mvcc/watch/progress-timer.js';
 import { HubStream, type StreamHub } from '../../../src/mvcc/watch/stream.js';
 import { Watcher, type WatcherOwner } from '../../../src/mvcc/watch/watcher.js';
+import { TenantQuota } from '../../../src/server/services/tenant-quotas/tenant-quota.js';
+import type { Bias } from '../scenario.js';
 import { COMPACTIONS, CUT_OFF, WATCHES } from '../themes.js';
-import { instead, methodOf, type PlantedBug } from './plant.js';
+import { all, instead, methodOf, type PlantedBug } from './plant.js';
 
 const makeUnsynced = methodOf(WatchHub.prototype, 'makeUnsynced');
+const leaveUnsynced = methodOf(WatchHub.prototype, 'leaveUnsynced');
 const suspend = methodOf(WatchHub.prototype, 'suspend');
 const { deadCount } = KeyEntry.prototype;
 const { notify } = Notifier.prototype;
 const { wants } = Watcher.prototype;
 const { reportProgressToReader } = WatchHub.prototype;
+const { cancel } = HubStream.prototype;
+const { add } = WatchOutbox.prototype;
+const { events } = TenantQuota.prototype;
+
+const WHOLE_API: Bias = { ...WATCHES, readers: ['whole Watch API'] };
+
+/** A member applies much at once, while the watchers of its quotas are behind. */
+const LAGGING_QUOTAS: Bias = {
+  ...CUT_OFF,
+  steps: 4,
+  stepMs: [1500, 2000],
+  faultMs: [1000, 1500],
+  writers: 8,
+  longestPauseMs: 100,
+  faults: { 'the process stands still': 1 },
+  readers: ['quotas', 'whole Watch API'],
+  leaderPercent: 0,
+  server: { electionTicks: 3, snapshotCount: 1000 },
+  limits: {
+    'apply-queue.APPLY_SLICE_MS': 0,
+    'apply-queue.ENTRIES_PER_CLOCK_READ': 2,
+    'defaults.SLICE_WORK': 1,
+    'notifier.MAX_GATHERED_EVENTS': 1,
+    'pass.RESPONSES_PER_TURN': 1,
+  },
+};
 
 const forgetsLag = instead(Watcher.prototype, 'sendProgress', {
   value(this: Watcher, revision: number) {
@@ -104,6 +135,55 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
     }),
     bias: COMPACTIONS,
+  },
+  'a watcher that its sink has cancelled hears of a compaction': {
+    plant: all(
+      instead(CatchUp.prototype, 'skipCompacted', {
+        value(this: { readonly pass: Pass; readonly dependencies: CatchUpDependencies }) {
+          const { pass, dependencies } = this;
+          const { compactedRevision } = dependencies.space;
+          for (const watcher of [...pass.group]) {
+            if (Math.max(watcher.nextRevision, pass.cursor) >= compactedRevision) continue;
+            pass.group.remove(watcher);
+            dependencies.onCompacted(watcher);
+          }
+          pass.cursor = compactedRevision;
+        },
+      }),
+      // Without the hub's own invariant.
+      instead(WatchHub.prototype, 'leaveUnsynced', {
+        value(this: WatchHub, watcher: Watcher) {
+          watcher.owner.unsynced.add(watcher);
+          leaveUnsynced.call(this, watcher);
+        },
+      }),
+    ),
+    bias: LAGGING_QUOTAS,
+  },
+  'a quota counts writes twice': {
+    plant: instead(TenantQuota.prototype, 'events', {
+      value(this: TenantQuota, ...response: Parameters<typeof events>) {
+        events.apply(this, response);
+        return events.apply(this, response);
+      },
+    }),
+    bias: { ...WATCHES, readers: ['quotas'] },
+  },
+  'a cancelled watch goes on if it lags': {
+    plant: instead(HubStream.prototype, 'cancel', {
+      value(this: HubStream, watchId: bigint) {
+        return [...this.unsynced].some(({ id }) => id === watchId) || cancel.call(this, watchId);
+      },
+    }),
+    bias: WHOLE_API,
+  },
+  'fragments are sent to a watch that wants none': {
+    plant: instead(WatchOutbox.prototype, 'add', {
+      value(this: WatchOutbox, ...[id, revision, list, sizeBytes]: Parameters<typeof add>) {
+        return add.call(this, id, revision, list, sizeBytes, true);
+      },
+    }),
+    bias: { ...WHOLE_API, limits: { 'watch.MAX_FRAGMENT_BYTES': 100 } },
   },
   'watchers begin anew when a snapshot is installed': {
     plant: instead(WatchHub.prototype, 'suspend', {
