@@ -13,7 +13,7 @@ relate('the ring reaches its maximum by doubling', () => {
  * at a recent revision, and for reads at recent older revisions. The data is in typed arrays, because there
  * are up to a million changes.
  *
- * Changes have consecutive numbers; those in [{@link first}, {@link end}) are available.
+ * Changes have consecutive numbers; those from {@link first} on are available.
  */
 export class RevisionRing {
   private capacity = INITIAL_CAPACITY.value;
@@ -28,11 +28,6 @@ export class RevisionRing {
   /** The number of the oldest available change. */
   get first(): number {
     return this.firstNumber;
-  }
-
-  /** The number that the next change will get. */
-  get end(): number {
-    return this.endNumber;
   }
 
   mainAt(number: number): number {

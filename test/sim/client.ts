@@ -23,6 +23,11 @@ const REFUSALS = /user name is empty|revision of auth store is old|permission de
 /** A list from disk waits so long for its client, so that compactions and snapshots meet it. */
 const CLOSED_WINDOW_MS = 50;
 
+export interface CallOptions {
+  readonly timeoutMs?: number;
+  readonly closedWindowMs?: number;
+}
+
 /** Calls the API of one machine's member, whichever run it is in. */
 export class SimClient {
   readonly #machine: SimMachine;
@@ -40,7 +45,7 @@ export class SimClient {
   call<Request, Response>(
     method: Method<Request, Response>,
     request: NoInfer<Init<Request>>,
-    { timeoutMs = 5000 }: { readonly timeoutMs?: number } = {},
+    { timeoutMs = 5000, closedWindowMs = CLOSED_WINDOW_MS }: CallOptions = {},
   ): Promise<Response> {
     const bytes = method.request.encode(request);
     const context = { metadata: () => undefined, client: this.#identity };
@@ -72,7 +77,7 @@ export class SimClient {
         if (response !== undefined && !Buffer.isBuffer(response) && response.supply) {
           const { supply } = response;
           supply.retain();
-          process.later(CLOSED_WINDOW_MS, () => {
+          process.later(closedWindowMs, () => {
             fetchBytes(response).then(
               (whole) => respond(null, whole),
               () => fail(GrpcCode.unavailable, 'the response is incomplete'),

@@ -53,7 +53,7 @@ export class Clients {
   readonly #partWatcher: PartWatcher;
   readonly #pageReader: PageReader | undefined;
   readonly #undoer: Undoer | undefined;
-  readonly #kvClient: KvClient | undefined;
+  readonly kvClient: KvClient | undefined;
   readonly #leaseHolders: LeaseHolders | undefined;
   readonly #apiWatcher: ApiWatcher | undefined;
   readonly #quotaKeeper: QuotaKeeper | undefined;
@@ -112,7 +112,7 @@ export class Clients {
     this.#pageReader = perhaps('lists', () => new PageReader(clients, dice, scheduler));
     this.#users = perhaps('users', () => new Users(machines, this.#putAs, dice, scheduler));
     this.#undoer = perhaps('undo', () => new Undoer(clients, dice, scheduler));
-    this.#kvClient = perhaps('whole KV API', () => new KvClient(this, seed, scheduler));
+    this.kvClient = perhaps('whole KV API', () => new KvClient(this, seed, scheduler));
     this.#apiWatcher = perhaps(
       'whole Watch API',
       () => new ApiWatcher(machines, this, new Dice(seed ^ 0x3a7c), scheduler),
@@ -211,11 +211,12 @@ export class Clients {
   /** Throws what anybody has found wrong. */
   check(): void {
     this.load.check();
+    this.kvClient?.look();
     for (const client of this.leases) client.check(this.#machines());
     this.#leaseHolders?.check();
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#undoer?.failure !== undefined) throw this.#undoer.failure;
-    if (this.#kvClient?.failure !== undefined) throw this.#kvClient.failure;
+    if (this.kvClient?.failure !== undefined) throw this.kvClient.failure;
     this.#apiWatcher?.check();
     this.#quotaKeeper?.check();
     if (this.backups.failure !== undefined) throw this.backups.failure;
@@ -231,7 +232,7 @@ export class Clients {
       (key) =>
         isOfUndoer(key) || isOfKvClient(key) || isOfLeaseHolders(key) || isOfQuotaKeeper(key),
     );
-    this.#kvClient?.checkAll(this.revisions, this.load.operations);
+    this.kvClient?.checkAll(this.revisions, this.load.operations);
     this.#leaseHolders?.checkAll(this.revisions);
     this.#undoer?.checkAll(this.revisions);
     checkRegisters(this.load.operations);
@@ -250,7 +251,7 @@ export class Clients {
       this.#leaseHolders?.stop(),
       this.#users?.stop(),
       this.#undoer?.stop(),
-      this.#kvClient?.stop(),
+      this.kvClient?.stop(),
       this.#quotaKeeper?.stop(),
       this.#pastIsRead,
     ]);

@@ -125,6 +125,8 @@ export class Simulation {
     const server = {
       ...serverOptions(dice),
       learnerReads,
+      // An entry of several turns takes longer.
+      ...(seed % 3 === 0 && { warningApplyDurationMs: 0.005 }),
       ...replaces,
       ...listens,
       ...scenario.server,

@@ -11,7 +11,7 @@ import {
   type TxnRequest,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../../support/grpc.js';
-import type { SimClient } from '../client.js';
+import type { CallOptions, SimClient } from '../client.js';
 import type { Scheduler } from '../scheduler.js';
 
 export const TIMEOUT = { timeoutMs: 1000 };
@@ -24,18 +24,22 @@ const NO_RESPONSE = {
   responseTxn: undefined,
 };
 
-export async function callUnary(client: SimClient, op: RequestOp): Promise<ResponseOp> {
+export async function callUnary(
+  client: SimClient,
+  op: RequestOp,
+  options: CallOptions = TIMEOUT,
+): Promise<ResponseOp> {
   const { range, put, deleteRange, txn } = KV.methods;
   const { requestRange, requestPut, requestDeleteRange, requestTxn } = op;
   if (requestRange)
-    return { ...NO_RESPONSE, responseRange: await client.call(range, requestRange, TIMEOUT) };
+    return { ...NO_RESPONSE, responseRange: await client.call(range, requestRange, options) };
   if (requestPut)
-    return { ...NO_RESPONSE, responsePut: await client.call(put, requestPut, TIMEOUT) };
+    return { ...NO_RESPONSE, responsePut: await client.call(put, requestPut, options) };
   if (requestDeleteRange) {
-    const responseDeleteRange = await client.call(deleteRange, requestDeleteRange, TIMEOUT);
+    const responseDeleteRange = await client.call(deleteRange, requestDeleteRange, options);
     return { ...NO_RESPONSE, responseDeleteRange };
   }
-  return { ...NO_RESPONSE, responseTxn: await client.call(txn, requestTxn as TxnRequest, TIMEOUT) };
+  return { ...NO_RESPONSE, responseTxn: await client.call(txn, requestTxn as TxnRequest, options) };
 }
 
 /** A call with one request and any number of messages in return. It reads none in the first `pauseMs`. */

@@ -3,11 +3,21 @@ import {
   DowngradeRequest_DowngradeAction as Action,
   Maintenance,
 } from '../../../src/proto/generated/etcdserverpb.js';
+import { LEAVES_FREE_BYTES } from '../../../src/storage/space-budget.js';
 import { SimClient } from '../client.js';
-import { type Fault, later, startLater } from '../fault.js';
+import { type Fault, startLater } from '../fault.js';
 import type { Simulation } from '../simulation.js';
+import { damageStore } from '../store-changes.js';
 
 const LONGEST_ENTRY_WAIT_MS = 1000;
+const LONGEST_WAIT_MS = 3000;
+const SHORT_LOG_ENTRIES = 20;
+const SMALL_CACHE_BYTES = 1000;
+const SNAPSHOT_WAIT_MS = 1000;
+/** Some requests of clients arrive in this time. */
+const SETTLE_MS = 200;
+/** A member measures its disk once in a second. */
+const NO_ROOM_MS = 1500;
 
 export const KV_FAULTS = {
   'it ends while it applies a large entry': {
@@ -23,17 +33,73 @@ export const KV_FAULTS = {
       startLater(simulation, dice, machine);
     },
   },
+  'it gets a snapshot while it serves': {
+    weight: 0,
+    async strike(machine, simulation) {
+      const { machines, network, clients, scheduler } = simulation;
+      const leader = machines.find(({ server }) => server?.isLeader);
+      const follower = machine === leader ? machines.find((each) => each !== leader) : machine;
+      if (leader === undefined || follower === undefined) return;
+      network.cut(leader.name, follower.name);
+      const { snapshotCount, snapshotCatchupEntries } = leader.options;
+      const writing = clients.writeMuch(() => leader, snapshotCount + snapshotCatchupEntries + 1);
+      await Promise.race([writing, scheduler.sleep(LONGEST_WAIT_MS)]);
+      clients.kvClient?.readSlowlyAt(follower, LONGEST_WAIT_MS);
+      await scheduler.sleep(SETTLE_MS);
+      network.healAll();
+      await simulation.asSoonAs(
+        () => follower.server?.store.isReadable === false,
+        SNAPSHOT_WAIT_MS,
+      );
+    },
+  },
+  'its store loses records that a client then reads': {
+    weight: 0,
+    strike(machine, simulation, dice) {
+      if (!simulation.canLose(machine) || !machine.hasServed) return;
+      damageStore(machine, 'records', dice);
+      simulation.clients.kvClient?.readHistoryAt(machine);
+    },
+  },
+  'its memory is used up until it raises an alarm': {
+    weight: 0,
+    async strike(machine, simulation) {
+      if (machine.isInCare) return;
+      machine.isShortOfMemory = true;
+      machine.kill();
+      machine.start();
+      await simulation.asSoonAs(() => machine.service !== undefined, LONGEST_WAIT_MS);
+      void simulation.clients.writeMuch(() => machine, 1);
+      await simulation.asSoonAs(() => machine.server?.alarms.areRaised === true, LONGEST_WAIT_MS);
+      await simulation.scheduler.sleep(SETTLE_MS);
+      if (simulation.areFaultsOver || machine.isInCare) return;
+      machine.isShortOfMemory = false;
+      machine.kill();
+      machine.start();
+    },
+  },
+  // It then frees what it can, and weighs each write before it takes it.
+  'its disk has no room to spare': {
+    weight: 0,
+    async strike({ disk }, { scheduler }, dice) {
+      disk.freeBytes = LEAVES_FREE_BYTES.put + dice.between(1, 20_000);
+      await scheduler.sleep(NO_ROOM_MS);
+      disk.freeBytes = 1e12;
+    },
+  },
   // Members then refuse some transactions before they propose them (src/api/kv/older-members.ts).
   'a downgrade begins, and is cancelled': {
     weight: 0,
-    strike(machine, simulation, dice) {
+    async strike(machine, simulation, dice) {
       const ask = (action: Action): void => {
         new SimClient(machine, simulation.scheduler)
           .call(Maintenance.methods.downgrade, { action, version: '3.6' })
           .catch(() => {});
       };
       ask(Action.ENABLE);
-      later(simulation, dice, () => ask(Action.CANCEL));
+      await simulation.asSoonAs(() => machine.server?.cluster.version === '3.6.0', LONGEST_WAIT_MS);
+      await simulation.scheduler.sleep(dice.exponential(simulation.scenario.faultMs));
+      ask(Action.CANCEL);
     },
   },
 } satisfies Readonly<Record<string, Fault>>;
@@ -42,8 +108,21 @@ export function kvWeights({
   scenario,
 }: Simulation): Partial<Record<keyof typeof KV_FAULTS, number>> {
   if (!scenario.readers.includes('whole KV API')) return {};
+  const { members, hasDisasters, server: options = {} } = scenario;
+  const { snapshotCount = 0, snapshotCatchupEntries = 0, backendCacheBytes = 0 } = options;
+  const hasShortLog = members > 2 && snapshotCount + snapshotCatchupEntries <= SHORT_LOG_ENTRIES;
+  // What no read finds, the comparison of the members' states does.
+  const findsLosses =
+    members > 2 &&
+    !hasDisasters &&
+    options.stateCheckIntervalMs &&
+    backendCacheBytes <= SMALL_CACHE_BYTES;
   return {
+    'it gets a snapshot while it serves': hasShortLog ? 100 : 0,
+    'its store loses records that a client then reads': findsLosses ? 100 : 0,
     'it ends while it applies a large entry': scenario.limits?.['change.KEYS_PER_TURN'] ? 50 : 0,
+    'its memory is used up until it raises an alarm': 12,
+    'its disk has no room to spare': 12,
     'a downgrade begins, and is cancelled': 15,
   };
 }

@@ -19,6 +19,7 @@ import { callStream, callUnary, TIMEOUT } from './calls.js';
 import { Census } from './census.js';
 import { headerOf, type KvCall, KvJudge } from './judge.js';
 import { MISSING_LEASE } from './keys.js';
+import { logIn, logReads } from './own-entries.js';
 import { KvRequests } from './requests.js';
 import { invalidity } from './validation.js';
 
@@ -32,6 +33,8 @@ const LONGEST_STREAM_PAUSE_MS = 100;
 const SHORT_TIMEOUT_MS = 0.005;
 /** In so many runs the tenant has a quota; also in all that have users, for whom a refusal takes another way. */
 const QUOTA_PERCENT = 20;
+const SLOW_READ_MS = 500;
+const HISTORY_REVISIONS = 30;
 const RETRY_MS = 100;
 const LEASES = 2;
 /** A lease outlasts every request that names it, and ends by itself if a revocation is lost. */
@@ -44,6 +47,8 @@ const WEIGHTS = {
   compaction: 20,
   usage: 12,
   metrics: 6,
+  entries: 8,
+  slow: 10,
   keeping: 1,
 } as const;
 
@@ -82,6 +87,7 @@ export class KvClient {
   readonly #endedLeases = new Set<bigint>();
   readonly #underWay = new Set<Promise<void>>();
   readonly #running: Promise<void>;
+  readonly #loading = new Set<SimMachine>();
   #grants = 0;
   #isStopped = false;
 
@@ -97,6 +103,37 @@ export class KvClient {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
+    await Promise.all(this.#underWay);
+  }
+
+  /** Call it after every happening. A member that has just begun to load a snapshot gets some requests. */
+  look(): void {
+    for (const machine of this.#cluster.machines) {
+      if (machine.server?.store.isReadable !== false) this.#loading.delete(machine);
+      else if (!this.#loading.has(machine) && machine.service && !this.#isStopped) {
+        this.#loading.add(machine);
+        for (let left = MOST_AT_ONCE; left > 0; left--) void this.#begin(() => this.#ask(machine));
+        void this.#begin(() => this.#stream(machine, this.#requests.everything(), 0));
+      }
+    }
+  }
+
+  /** Asks for all keys. If they come from disk, the answer waits so long for the client. */
+  readSlowlyAt(machine: SimMachine, closedWindowMs: number): void {
+    const op = this.#requests.everything();
+    const options = { timeoutMs: closedWindowMs + TIMEOUT.timeoutMs, closedWindowMs };
+    void this.#begin(() =>
+      this.#record(machine, op, false, callUnary(this.#clientOf(machine), op, options)),
+    );
+  }
+
+  /** Asks for all keys at each of the member's latest revisions. */
+  readHistoryAt(machine: SimMachine): void {
+    const { revision = 0, compactedRevision = 0 } = machine.server?.store ?? {};
+    const oldest = Math.max(1, compactedRevision, revision - HISTORY_REVISIONS);
+    for (let each = oldest; each <= revision; each++) {
+      void this.#begin(() => this.#send(machine, this.#requests.everything(each)));
+    }
   }
 
   /** `whole` must be complete. `others` are the requests of the other clients. */
@@ -172,6 +209,11 @@ export class KvClient {
       const timeoutMs = dice.chance(30) ? SHORT_TIMEOUT_MS : TIMEOUT.timeoutMs;
       return this.#census.askForUsage(client, timeoutMs, this.#scheduler);
     }
+    if (kind === 'slow') return this.readSlowlyAt(machine, SLOW_READ_MS);
+    if (kind === 'entries') {
+      if (machine.server?.auth.isEnabled) await this.#logIn(machine);
+      return logReads(machine, this.#scheduler);
+    }
     if (kind === 'keeping') {
       for (const op of this.#requests.keepingTooMuch()) await this.#send(machine, op);
       return;
@@ -183,10 +225,13 @@ export class KvClient {
         return refused(callUnary(client, op), new EtcdError(invalid).message);
       return this.#send(machine, op);
     }
-    const op = this.#requests.streamed();
-    const range = op.requestRange as RangeRequest;
     const pauseMs = dice.chance(30) ? dice.below(LONGEST_STREAM_PAUSE_MS) : 0;
-    const answer = callStream(client, range, pauseMs, this.#scheduler);
+    return this.#stream(machine, this.#requests.streamed(), pauseMs);
+  }
+
+  #stream(machine: SimMachine, op: RequestOp, pauseMs: number): Promise<void> {
+    const range = op.requestRange as RangeRequest;
+    const answer = callStream(this.#clientOf(machine), range, pauseMs, this.#scheduler);
     if (!isStreamable(range)) return refused(answer, 'RangeStream does not support');
     return this.#record(machine, op, true, answer);
   }
@@ -230,10 +275,22 @@ export class KvClient {
     call.compactedAfter = store?.compactedRevision ?? 0;
   }
 
+  async #logIn(machine: SimMachine): Promise<void> {
+    await logIn(machine, `secret${this.#dice.below(2 ** 30)}`, this.#scheduler);
+  }
+
   /** Close behind the newest revision, which reads in steps and lists from disk still need. */
   async #compact(machine: SimMachine): Promise<void> {
     const store = machine.server?.store;
     const revision = this.#cluster.seenRevision - this.#dice.below(3);
+    if (this.#dice.chance(10)) {
+      const future = this.#clientOf(machine).call(
+        KV.methods.compact,
+        { revision: 2 ** 40 },
+        TIMEOUT,
+      );
+      return refused(future, new EtcdError('FutureRev').message);
+    }
     if (store === undefined || revision < 1 || !this.#cluster.hasOneHistory) return;
     const request = { revision, physical: this.#dice.chance(30) };
     await this.#clientOf(machine)

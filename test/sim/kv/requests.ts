@@ -86,6 +86,13 @@ export class KvRequests {
     });
   }
 
+  /** All keys, as the member has them. */
+  everything(revision = 0): RequestOp {
+    return whole({
+      requestRange: { key: Buffer.from(PREFIX), rangeEnd: NO_END, revision, serializable: true },
+    });
+  }
+
   /** Gives the tenant a quota that refuses many of its writes. */
   rule(): RequestOp {
     const value = Buffer.from(
