@@ -38,6 +38,8 @@ const FIRST_IDS = [2n ** 27n, 2n ** 33n, 2n ** 62n, -(2n ** 40n)];
 const LONGEST_EXTENSION_SECONDS = 1;
 const LONGEST_MIN_TTL_SECONDS = 2;
 const UNKNOWN_PERCENT = 7;
+const UNKNOWN_FIELD = Buffer.from([0x78, 1]);
+const TRUNCATED_ID = Buffer.from([0x08, 0x80]);
 
 const WEIGHTS = {
   attach: 12,
@@ -332,36 +334,56 @@ export class LeaseHolders {
   }
 
   /** Sends all keep-alives on one stream, and then closes its side. Sometimes it reads the answers late. */
-  async #renew(leases: readonly KnownLease[]): Promise<void> {
+  #renew(leases: readonly KnownLease[]): Promise<void> {
     const asked = this.#model.now();
     const unanswered = [...leases];
-    const client = this.#someClient();
-    const reason = await new Promise<string>((ended) => {
-      const take = (message: Buffer): void => {
-        try {
-          this.#renewed(unanswered.shift(), LeaseKeepAliveResponse.decode(message), asked);
-        } catch (error) {
-          this.#failure ??= error;
-        }
-      };
-      const stream = client.open(leaseKeepAlive.path, { take, ended });
-      if (stream === undefined) return ended('connection refused');
+    const machine = this.#dice.oneOf(this.#machines());
+    const isNameless = this.#dice.chance(15);
+    const mustBeRefused = isNameless && machine.server?.auth.isEnabled === true;
+    const endsMalformed = this.#dice.chance(5);
+    const client = new SimClient(machine, this.#scheduler, isNameless ? '' : undefined);
+    return new Promise((goOn) => {
+      const stream = client.open(leaseKeepAlive.path, {
+        take: (message) =>
+          this.#judge(() => {
+            assert.ok(!mustBeRefused, 'a keep-alive without a user is answered');
+            this.#renewed(unanswered.shift(), LeaseKeepAliveResponse.decode(message), asked);
+          }),
+        ended: (reason) => {
+          goOn();
+          const isComplete = unanswered.length === 0 && !endsMalformed;
+          this.#judge(() => assert.ok(reason !== '' || isComplete, 'a stream hides a failure'));
+        },
+      });
+      if (stream === undefined) return goOn();
       const isSlow = this.#dice.chance(30);
       if (isSlow) stream.stopReading();
+      const more = this.#dice.chance(10) ? [UNKNOWN_FIELD] : [];
       for (const lease of leases) {
         lease.isRenewed = true;
-        stream.send(LeaseKeepAliveRequest.encode({ id: lease.id }));
+        stream.send(Buffer.concat([LeaseKeepAliveRequest.encode({ id: lease.id }), ...more]));
       }
+      if (endsMalformed) stream.send(TRUNCATED_ID);
       this.#scheduler.after(isSlow ? this.#dice.below(50) : 0, () => {
         stream.goOnReading();
         stream.halfClose();
       });
-      this.#scheduler.after(TIMEOUT_MS, () => {
-        stream.cancel();
-        ended('deadline exceeded');
+      // The others stay open until the member answers or gives up.
+      const givesUp = this.#dice.chance(50);
+      this.#scheduler.after(this.#dice.between(100, TIMEOUT_MS), () => {
+        if (givesUp) stream.cancel();
+        goOn();
       });
     });
-    assert.ok(reason !== '' || unanswered.length === 0, 'a stream ends before its last answer');
+  }
+
+  /** Keeps what is wrong with an answer for {@link check}. */
+  #judge(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      this.#failure ??= error;
+    }
   }
 
   #renewed(lease: KnownLease | undefined, answer: LeaseKeepAliveResponse, asked: Moment): void {
