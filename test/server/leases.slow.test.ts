@@ -838,7 +838,7 @@ describe('Lease checkpoints', () => {
 
   it('are not planned for leases that are revoked', () => {
     const { clock, lessor, lead } = createMember();
-    const leadership = { isConfirmed: true, confirm: async () => true };
+    const leadership = { ifConfirmed() {} };
     const requests = { checkpointLeases() {} };
     const revocations = { mayBeReplaced: () => false };
     const checkpoints = new LeaseCheckpoints({ clock, lessor, leadership, revocations, requests });

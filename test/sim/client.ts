@@ -34,9 +34,9 @@ export class SimClient {
   readonly #scheduler: Scheduler;
   readonly #identity: ClientIdentity;
 
-  /** `user` is whom its certificate names. */
-  constructor(machine: SimMachine, scheduler: Scheduler, user = ROOT) {
-    this.#identity = { address: '', commonName: user };
+  /** `user` is whom its certificate names; with null it has none. */
+  constructor(machine: SimMachine, scheduler: Scheduler, user: string | null = ROOT) {
+    this.#identity = { address: '', commonName: user ?? undefined };
     this.#machine = machine;
     this.#scheduler = scheduler;
   }

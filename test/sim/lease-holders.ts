@@ -11,6 +11,7 @@ import type { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
 import { SimClient } from './client.js';
+import { CLOCK_ERROR } from './lease-client.js';
 import {
   KnownLease,
   LEASED_PREFIX,
@@ -37,6 +38,7 @@ const FIRST_IDS = [2n ** 27n, 2n ** 33n, 2n ** 62n, -(2n ** 40n)];
 /** A new leader adds its election timeout to each lease. */
 const LONGEST_EXTENSION_SECONDS = 1;
 const LONGEST_MIN_TTL_SECONDS = 2;
+const FLOOD_KEEP_ALIVES = 70;
 const UNKNOWN_PERCENT = 7;
 const UNKNOWN_FIELD = Buffer.from([0x78, 1]);
 const TRUNCATED_ID = Buffer.from([0x08, 0x80]);
@@ -46,7 +48,8 @@ const WEIGHTS = {
   attachAndAsk: 12,
   change: 10,
   revoke: 6,
-  renew: 14,
+  renew: 12,
+  flood: 3,
   timeToLive: 18,
   list: 8,
   grantTaken: 3,
@@ -117,12 +120,15 @@ export class LeaseHolders {
 
   async #run(): Promise<void> {
     await Promise.all(Array.from({ length: WORKERS }, () => this.#work()));
-    for (const lease of this.#living) {
-      const expires = lease.ttlSeconds < LONG_TTL_SECONDS && this.#dice.chance(30);
-      while (this.#living.includes(lease) && this.#failure === undefined) {
-        await this.#attempt(expires ? this.#timeToLive(lease) : this.#revoke(lease));
-        if (this.#living.includes(lease)) await this.#scheduler.sleep(RETRY_MS);
-      }
+    await Promise.all(this.#living.map((lease) => this.#end(lease)));
+  }
+
+  async #end(lease: KnownLease): Promise<void> {
+    const expires = lease.ttlSeconds < LONG_TTL_SECONDS && this.#dice.chance(50);
+    if (expires) await this.#renewTooLate(lease);
+    while (this.#living.includes(lease) && this.#failure === undefined) {
+      await this.#attempt(expires ? this.#timeToLive(lease) : this.#revoke(lease));
+      if (this.#living.includes(lease)) await this.#scheduler.sleep(RETRY_MS);
     }
   }
 
@@ -149,6 +155,7 @@ export class LeaseHolders {
       change: () => this.#change(),
       revoke: () => this.#revokeWhileAsking(lease),
       renew: () => this.#renewMany(),
+      flood: () => this.#flood(lease),
       timeToLive: () => this.#timeToLive(lease),
       list: () => this.#list(),
       grantTaken: () => this.#grantTaken(),
@@ -323,25 +330,41 @@ export class LeaseHolders {
   }
 
   #renewMany(): Promise<void> {
-    // Enough for a flood, if keep-alives count as costly.
-    const isBurst = this.#dice.chance(5);
-    const leases = Array.from({ length: isBurst ? 2 : 6 }, () => this.#someLease()).filter(
+    const leases = Array.from({ length: this.#dice.between(1, 6) }, () => this.#someLease()).filter(
       ({ ttlSeconds }) => ttlSeconds < LONG_TTL_SECONDS,
     );
-    if (leases.length === 0) return Promise.resolve();
-    const length = isBurst ? 90 : this.#dice.between(1, 6);
+    const length = leases.length === 0 ? 0 : this.#dice.between(1, 8);
     return this.#renew(Array.from({ length }, () => this.#dice.oneOf(leases)));
   }
 
+  /** Enough for a flood, if keep-alives count as costly. The leader slows them down only beside writes. */
+  async #flood(lease: KnownLease): Promise<void> {
+    if (lease.ttlSeconds === LONG_TTL_SECONDS) return;
+    const leader = this.#machines().find(({ server }) => server?.isLeader);
+    for (let round = 0; round < 2; round++) {
+      await this.#attach(lease);
+      await this.#renew(new Array(FLOOD_KEEP_ALIVES).fill(lease), leader);
+    }
+  }
+
+  /** Asks every member for a lease that has just expired, and is probably not revoked yet. */
+  async #renewTooLate(lease: KnownLease): Promise<void> {
+    const lateMs = lease.ttlSeconds * 1000 * 2 * CLOCK_ERROR;
+    await this.#scheduler.sleep(lease.promisedUntilMs + lateMs - this.#scheduler.nowMs);
+    await Promise.all(this.#machines().map((machine) => this.#renew([lease], machine)));
+  }
+
   /** Sends all keep-alives on one stream, and then closes its side. Sometimes it reads the answers late. */
-  #renew(leases: readonly KnownLease[]): Promise<void> {
+  #renew(
+    leases: readonly KnownLease[],
+    machine = this.#dice.oneOf(this.#machines()),
+  ): Promise<void> {
     const asked = this.#model.now();
     const unanswered = [...leases];
-    const machine = this.#dice.oneOf(this.#machines());
     const isNameless = this.#dice.chance(15);
     const mustBeRefused = isNameless && machine.server?.auth.isEnabled === true;
     const endsMalformed = this.#dice.chance(5);
-    const client = new SimClient(machine, this.#scheduler, isNameless ? '' : undefined);
+    const client = new SimClient(machine, this.#scheduler, isNameless ? null : undefined);
     return new Promise((goOn) => {
       const stream = client.open(leaseKeepAlive.path, {
         take: (message) =>

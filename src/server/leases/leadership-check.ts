@@ -48,6 +48,15 @@ export class LeadershipCheck {
     return false;
   }
 
+  /**
+   * Runs `action` if this member is the leader, right after the confirmation: with a short election timeout, that is
+   * too old when the caller comes again.
+   */
+  ifConfirmed(action: () => void): void {
+    if (this.isConfirmed) action();
+    else void this.confirm().then((isLeader) => isLeader && action());
+  }
+
   /** Whether this member is the leader at some moment after the call. Always asks the other members. */
   async confirmNow(): Promise<boolean> {
     const { driver, reads } = this.#dependencies;

@@ -21,7 +21,7 @@ relate(
 export interface LeaseCheckpointsDependencies {
   readonly clock: Clock;
   readonly lessor: Lessor;
-  readonly leadership: Pick<LeadershipCheck, 'isConfirmed' | 'confirm'>;
+  readonly leadership: Pick<LeadershipCheck, 'ifConfirmed'>;
   readonly revocations: Pick<PendingRevocations, 'mayBeReplaced'>;
   readonly requests: Pick<OwnRequests, 'checkpointLeases'>;
 }
@@ -77,14 +77,7 @@ export class LeaseCheckpoints {
   }
 
   #check(): void {
-    if (!this.#hasWork) return;
-    if (this.#dependencies.leadership.isConfirmed) this.#propose();
-    else void this.#proposeOnceConfirmed();
-  }
-
-  /** Do it right after the confirmation: with a short election timeout, that is too old at the next check. */
-  async #proposeOnceConfirmed(): Promise<void> {
-    if (await this.#dependencies.leadership.confirm()) this.#propose();
+    if (this.#hasWork) this.#dependencies.leadership.ifConfirmed(() => this.#propose());
   }
 
   #propose(): void {

@@ -99,7 +99,7 @@ const RETRY_MS = knob('member-leases.RETRY_MS', 3000, [1, 100]);
 interface LeaseExpiryDependencies {
   readonly lessor: Lessor;
   readonly clock: Clock;
-  readonly leadership: Pick<LeadershipCheck, 'isConfirmed' | 'confirm'>;
+  readonly leadership: Pick<LeadershipCheck, 'ifConfirmed'>;
   readonly revocations: Pick<PendingRevocations, 'mayBeReplaced'>;
   readonly requests: Pick<OwnRequests, 'revokeLeases'>;
 }
@@ -118,15 +118,8 @@ class LeaseExpiry {
   start(): void {
     const { clock, lessor, leadership } = this.#dependencies;
     clock.setInterval(() => {
-      if (!lessor.hasDue) return;
-      if (leadership.isConfirmed) this.#revokeExpired();
-      else void this.#revokeOnceConfirmed();
+      if (lessor.hasDue) leadership.ifConfirmed(() => this.#revokeExpired());
     }, CHECK_INTERVAL_MS.value);
-  }
-
-  /** Do it right after the confirmation: with a short election timeout, that is too old at the next check. */
-  async #revokeOnceConfirmed(): Promise<void> {
-    if (await this.#dependencies.leadership.confirm()) this.#revokeExpired();
   }
 
   #revokeExpired(): void {
