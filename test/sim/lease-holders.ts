@@ -29,9 +29,10 @@ const WORKERS = 2;
 const PAUSE_MS = [1, 400] as const;
 const TIMEOUT_MS = 1500;
 const RETRY_MS = 300;
+const ELECTION_LOOK_MS = 100;
 /** New leases are granted while fewer than so many exist. */
 const WANTED_LEASES = 3;
-/** A lease of this TTL is never renewed, and seldom revoked, so that its checkpoints meet a change of leader. */
+/** A lease of this TTL is renewed only at the end, and seldom revoked, so that its checkpoints meet a change of leader. */
 const LONG_TTL_SECONDS = 8;
 /** Above the ids of `LeaseClient`. Each size of a varint has its own code. */
 const FIRST_IDS = [2n ** 27n, 2n ** 33n, 2n ** 62n, -(2n ** 40n)];
@@ -119,8 +120,31 @@ export class LeaseHolders {
   }
 
   async #run(): Promise<void> {
-    await Promise.all(Array.from({ length: WORKERS }, () => this.#work()));
-    await Promise.all(this.#living.map((lease) => this.#end(lease)));
+    const workers = Array.from({ length: WORKERS }, () => this.#work());
+    await Promise.all([...workers, this.#askDuringElections()]);
+    const short = this.#living.filter(({ ttlSeconds }) => ttlSeconds < LONG_TTL_SECONDS);
+    await Promise.all(short.map((lease) => this.#end(lease)));
+    for (const lease of this.#living) {
+      // It may have a checkpoint by now, which the renewal has to clear.
+      await this.#renew([lease]);
+      await this.#attempt(this.#timeToLive(lease));
+      await this.#end(lease);
+    }
+  }
+
+  /** The workers seldom do: they wait for requests that the last leader has lost. */
+  async #askDuringElections(): Promise<void> {
+    while (!this.#isStopped) {
+      await this.#scheduler.sleep(ELECTION_LOOK_MS);
+      const machines = this.#machines().filter(
+        (each) => each.service && each.server?.leaderId === 0n,
+      );
+      const questions = machines.flatMap((machine) => [
+        this.#attempt(this.#timeToLive(this.#someLease(), true, machine)),
+        this.#renewMany(machine),
+      ]);
+      await Promise.all(questions);
+    }
   }
 
   async #end(lease: KnownLease): Promise<void> {
@@ -180,8 +204,12 @@ export class LeaseHolders {
     return places.map((place) => Buffer.from(KEYS[place] ?? ''));
   }
 
+  #someMachine(): SimMachine {
+    return this.#dice.oneOf(this.#machines());
+  }
+
   #someClient(): SimClient {
-    return new SimClient(this.#dice.oneOf(this.#machines()), this.#scheduler);
+    return new SimClient(this.#someMachine(), this.#scheduler);
   }
 
   #newId(): bigint {
@@ -290,11 +318,18 @@ export class LeaseHolders {
     this.#model.answeredAt(answer?.header?.revision ?? 0);
   }
 
-  async #timeToLive(lease: KnownLease, withKeys = this.#dice.chance(60)): Promise<void> {
+  async #timeToLive(
+    lease: KnownLease,
+    withKeys = this.#dice.chance(60),
+    machine = this.#someMachine(),
+  ): Promise<void> {
     const model = this.#model;
     const asked = model.now();
     const { checkpointSeconds, promisedUntilMs } = lease;
-    const answer = await this.#call(leaseTimeToLive, { id: lease.id, keys: withKeys });
+    const request = { id: lease.id, keys: withKeys };
+    const answer = await new SimClient(machine, this.#scheduler).call(leaseTimeToLive, request, {
+      timeoutMs: TIMEOUT_MS,
+    });
     const { id, ttl, grantedTtl, keys } = answer;
     const what = `lease ${lease.id} has ${ttl} s of ${grantedTtl} s`;
     assert.equal(id, lease.id);
@@ -329,12 +364,15 @@ export class LeaseHolders {
     this.#model.listed(ids, header?.revision ?? 0, appliedIndex);
   }
 
-  #renewMany(): Promise<void> {
+  #renewMany(machine = this.#someMachine()): Promise<void> {
     const leases = Array.from({ length: this.#dice.between(1, 6) }, () => this.#someLease()).filter(
       ({ ttlSeconds }) => ttlSeconds < LONG_TTL_SECONDS,
     );
     const length = leases.length === 0 ? 0 : this.#dice.between(1, 8);
-    return this.#renew(Array.from({ length }, () => this.#dice.oneOf(leases)));
+    return this.#renew(
+      Array.from({ length }, () => this.#dice.oneOf(leases)),
+      machine,
+    );
   }
 
   /** Enough for a flood, if keep-alives count as costly. The leader slows them down only beside writes. */
@@ -355,10 +393,7 @@ export class LeaseHolders {
   }
 
   /** Sends all keep-alives on one stream, and then closes its side. Sometimes it reads the answers late. */
-  #renew(
-    leases: readonly KnownLease[],
-    machine = this.#dice.oneOf(this.#machines()),
-  ): Promise<void> {
+  #renew(leases: readonly KnownLease[], machine = this.#someMachine()): Promise<void> {
     const asked = this.#model.now();
     const unanswered = [...leases];
     const isNameless = this.#dice.chance(15);

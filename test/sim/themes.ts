@@ -259,8 +259,26 @@ export const LAGGING_WATCHERS: Bias = {
   },
 };
 
+/** Leases get checkpoints and end in several turns, while their leaders change. */
+export const LEASE_CHECKPOINTS: Bias = {
+  ...HANDOVERS,
+  steps: 3,
+  stepMs: [500, 1500],
+  faultMs: [500, 1500],
+  faults: { 'it is to lead': 2, 'nobody hears it': 1, 'the process stands still': 1 },
+  leaderPercent: 60,
+  readers: ['lease holders'],
+  server: { electionTicks: 3, leaseCheckpoints: true },
+  limits: {
+    'change.KEYS_PER_TURN': 2,
+    'keep-alive-flood.KEEP_ALIVE_MS': 20,
+    'lease-checkpoints.INTERVAL_MS': 500,
+    'revocation-waits.GONE_CHECK_MS': 20,
+  },
+};
+
 /** Themes that need several small limits at once, which chance seldom brings together. */
-export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS];
+export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS, LEASE_CHECKPOINTS];
 
 /** Any of them may be the theme of a run. */
 export const THEMES: readonly Bias[] = [
