@@ -1,5 +1,7 @@
 /** What happens to a member's store behind its back. */
+
 import { METADATA_DIRECTORY, PURGE_MARK } from '../../src/base/layout.js';
+import { encodeMainRevision } from '../../src/mvcc/revision-key.js';
 import {
   BUCKET_PREFIXES,
   DELETED_PREFIX,
@@ -59,6 +61,18 @@ function loseRevision(records: StoredRecords, dice: Dice): void {
   const keys = records.view().keys.filter(isRevision);
   const lost = dice.pick([...new Set(keys.map(revisionOf))].slice(-30));
   for (const key of keys) if (revisionOf(key) === lost) records.damage(key, undefined);
+}
+
+/** The records of this revision vanish, if they are on the disk. */
+export function loseRecordsOf(machine: SimMachine, revision: number): void {
+  const records = machine.disk.databaseOf(machine.backendPath);
+  const lost = revisionOf(
+    String.fromCharCode(BUCKET_PREFIXES.key) + encodeMainRevision(revision).toString('latin1'),
+  );
+  for (const key of records?.view().keys.filter((each) => revisionOf(each) === lost) ?? []) {
+    machine.mayRepair = true;
+    records?.damage(key, undefined);
+  }
 }
 
 /** The member has ended; makes of its store what a version with format 0, 1 or 2 would have written. */

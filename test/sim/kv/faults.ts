@@ -1,4 +1,6 @@
 /** Faults that matter only beside the client of the whole KV API. Other runs do not have them. */
+
+import { Slice } from '../../../src/mvcc/index.js';
 import {
   DowngradeRequest_DowngradeAction as Action,
   Maintenance,
@@ -7,10 +9,13 @@ import { LEAVES_FREE_BYTES } from '../../../src/storage/space-budget.js';
 import { SimClient } from '../client.js';
 import { type Fault, startLater } from '../fault.js';
 import type { Simulation } from '../simulation.js';
-import { damageStore } from '../store-changes.js';
+import { loseRecordsOf } from '../store-changes.js';
+import { WAY_MS } from '../stream.js';
+import { LASTING_KEY } from './keys.js';
 
 const LONGEST_ENTRY_WAIT_MS = 1000;
 const LONGEST_WAIT_MS = 3000;
+const PLENTY_OF_WORK = 100;
 const SHORT_LOG_ENTRIES = 20;
 const SMALL_CACHE_BYTES = 1000;
 const SNAPSHOT_WAIT_MS = 1000;
@@ -53,12 +58,20 @@ export const KV_FAULTS = {
       );
     },
   },
-  'its store loses records that a client then reads': {
+  // The read follows at once and needs the disk. A comparison that came first would stop all writes with an alarm.
+  'its store loses a record that a client then reads': {
     weight: 0,
-    strike(machine, simulation, dice) {
-      if (!simulation.canLose(machine) || !machine.hasServed) return;
-      damageStore(machine, 'records', dice);
-      simulation.clients.kvClient?.readHistoryAt(machine);
+    strike(machine, simulation) {
+      const { process, server, service } = machine;
+      if (server === undefined || service === undefined) return;
+      process?.later(WAY_MS, () => {
+        const { store, isLearner, isOutOfService } = server;
+        if (simulation.areFaultsOver || !simulation.canLose(machine)) return;
+        if (isLearner || isOutOfService || !store.isReadable) return;
+        const cursor = store.openCursor(LASTING_KEY, '', store, new Slice(PLENTY_OF_WORK));
+        if (cursor.next() && !cursor.isInMemory) loseRecordsOf(machine, cursor.modRevision);
+      });
+      simulation.clients.kvClient?.readLastingKeyAt(machine);
     },
   },
   'its memory is used up until it raises an alarm': {
@@ -111,15 +124,10 @@ export function kvWeights({
   const { members, hasDisasters, server: options = {} } = scenario;
   const { snapshotCount = 0, snapshotCatchupEntries = 0, backendCacheBytes = 0 } = options;
   const hasShortLog = members > 2 && snapshotCount + snapshotCatchupEntries <= SHORT_LOG_ENTRIES;
-  // What no read finds, the comparison of the members' states does.
-  const findsLosses =
-    members > 2 &&
-    !hasDisasters &&
-    options.stateCheckIntervalMs &&
-    backendCacheBytes <= SMALL_CACHE_BYTES;
+  const readsFromDisk = members > 2 && !hasDisasters && backendCacheBytes <= SMALL_CACHE_BYTES;
   return {
     'it gets a snapshot while it serves': hasShortLog ? 100 : 0,
-    'its store loses records that a client then reads': findsLosses ? 100 : 0,
+    'its store loses a record that a client then reads': readsFromDisk ? 60 : 0,
     'it ends while it applies a large entry': scenario.limits?.['change.KEYS_PER_TURN'] ? 50 : 0,
     'its memory is used up until it raises an alarm': 12,
     'its disk has no room to spare': 12,

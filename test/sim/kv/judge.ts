@@ -149,7 +149,7 @@ export class KvJudge {
     if (isOvertaken && refusal === new EtcdError('Compacted').message) return;
     // The member weighs the values as it has them, however far it is behind.
     const isTooLarge = refusal === new EtcdError('RequestTooLarge').message;
-    for (let base = FIRST_REVISION; isTooLarge && base <= highest; base++) {
+    for (let base = highest; isTooLarge && base >= FIRST_REVISION; base--) {
       if (this.#model.keptBytes(op, base) > MAX_KEPT_BYTES) return;
     }
     // For older members, the ranges of both branches are checked before the transaction is proposed.

@@ -7,8 +7,11 @@ export const PREFIX = '~~/';
 export const TENANT_PREFIX = `${PREFIX}tenant/`;
 export const RULE_KEY = PREFIX_RULES + TENANT_PREFIX;
 
+/** It is put once, and no range has it. */
+export const LASTING_KEY = '~lasting';
+
 export const isOfKvClient = (key: string): boolean =>
-  key.startsWith(PREFIX) || key.startsWith(RULE_KEY);
+  [PREFIX, RULE_KEY, LASTING_KEY].some((start) => key.startsWith(start));
 
 /** Nobody grants it. */
 export const MISSING_LEASE = 0x4b56_0000n;

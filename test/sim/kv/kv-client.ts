@@ -34,7 +34,6 @@ const SHORT_TIMEOUT_MS = 0.005;
 /** In so many runs the tenant has a quota; also in all that have users, for whom a refusal takes another way. */
 const QUOTA_PERCENT = 20;
 const SLOW_READ_MS = 500;
-const HISTORY_REVISIONS = 30;
 const RETRY_MS = 100;
 const LEASES = 2;
 /** A lease outlasts every request that names it, and ends by itself if a revocation is lost. */
@@ -127,13 +126,8 @@ export class KvClient {
     );
   }
 
-  /** Asks for all keys at each of the member's latest revisions. */
-  readHistoryAt(machine: SimMachine): void {
-    const { revision = 0, compactedRevision = 0 } = machine.server?.store ?? {};
-    const oldest = Math.max(1, compactedRevision, revision - HISTORY_REVISIONS);
-    for (let each = oldest; each <= revision; each++) {
-      void this.#begin(() => this.#send(machine, this.#requests.everything(each)));
-    }
+  readLastingKeyAt(machine: SimMachine): void {
+    void this.#begin(() => this.#send(machine, this.#requests.lastingKey('read')));
   }
 
   /** `whole` must be complete. `others` are the requests of the other clients. */
@@ -147,6 +141,7 @@ export class KvClient {
     const longestPauseMs = dice.oneOf(LONGEST_PAUSES_MS);
     const wantsQuota = dice.chance(QUOTA_PERCENT);
     let hasRule = false;
+    await this.#insist(this.#requests.lastingKey('create'));
     while (!this.#isStopped) {
       const slowdown = 1 + this.#calls.size / CALLS_PER_SLOWDOWN;
       await this.#scheduler.sleep(dice.below(longestPauseMs) * slowdown);

@@ -8,7 +8,7 @@ import {
 } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../../src/proto/wire.js';
 import type { Dice } from '../../support/dice.js';
-import { MISSING_LEASE, PREFIX, RULE_KEY, TENANT_PREFIX } from './keys.js';
+import { LASTING_KEY, MISSING_LEASE, PREFIX, RULE_KEY, TENANT_PREFIX } from './keys.js';
 import { invalidity, MAX_TXN_OPS } from './validation.js';
 
 const NO_END = Buffer.from([0]);
@@ -87,9 +87,17 @@ export class KvRequests {
   }
 
   /** All keys, as the member has them. */
-  everything(revision = 0): RequestOp {
+  everything(): RequestOp {
     return whole({
-      requestRange: { key: Buffer.from(PREFIX), rangeEnd: NO_END, revision, serializable: true },
+      requestRange: { key: Buffer.from(PREFIX), rangeEnd: NO_END, serializable: true },
+    });
+  }
+
+  lastingKey(action: 'create' | 'read'): RequestOp {
+    const key = Buffer.from(LASTING_KEY);
+    if (action === 'read') return whole({ requestRange: { key, serializable: true } });
+    return whole({
+      requestTxn: { compare: [{ key, version: 0 }], success: [{ requestPut: { key } }] },
     });
   }
 
