@@ -838,14 +838,19 @@ describe('Lease checkpoints', () => {
 
   it('are not planned for leases that are revoked', () => {
     const { clock, lessor, lead } = createMember();
-    const leadership = { ifConfirmed() {} };
+    let timesDue = 0;
+    const leadership = { ifConfirmed: () => void timesDue++ };
     const requests = { checkpointLeases() {} };
     const revocations = { mayBeReplaced: () => false };
-    const checkpoints = new LeaseCheckpoints({ clock, lessor, leadership, revocations, requests });
+    new LeaseCheckpoints({ clock, lessor, leadership, revocations, requests }).start();
     lead();
     for (const id of [1n, 2n, 3n]) lessor.grant(id, 900);
     for (const id of [1n, 3n]) lessor.revoke(id);
-    assert.equal(checkpoints.plannedLeases, 1);
+    clock.advance(300_000);
+    assert.equal(timesDue, 1);
+    lessor.revoke(2n);
+    clock.advance(300_000);
+    assert.equal(timesDue, 1);
   });
 
   it('end when another member leads', () => {

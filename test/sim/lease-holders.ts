@@ -4,9 +4,11 @@ import { MAX_LEASE_TTL_SECONDS } from '../../src/lease/lessor.js';
 import {
   KV,
   Lease,
+  LeaseCheckpointRequest,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
+import { RequestKind } from '../../src/proto/internal-request.js';
 import type { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
@@ -30,6 +32,8 @@ const PAUSE_MS = [1, 400] as const;
 const TIMEOUT_MS = 1500;
 const RETRY_MS = 300;
 const ELECTION_LOOK_MS = 100;
+/** Two of the leader's checks for due checkpoints, and some more. */
+const CORRECTION_MS = 1200;
 /** New leases are granted while fewer than so many exist. */
 const WANTED_LEASES = 3;
 /** A lease of this TTL is renewed only at the end, and seldom revoked, so that its checkpoints meet a change of leader. */
@@ -124,12 +128,37 @@ export class LeaseHolders {
     await Promise.all([...workers, this.#askDuringElections()]);
     const short = this.#living.filter(({ ttlSeconds }) => ttlSeconds < LONG_TTL_SECONDS);
     await Promise.all(short.map((lease) => this.#end(lease)));
-    for (const lease of this.#living) {
+    for (const [place, lease] of this.#living.entries()) {
       // It may have a checkpoint by now, which the renewal has to clear.
       await this.#renew([lease]);
       await this.#attempt(this.#timeToLive(lease));
+      if (place === 0 && this.#dice.chance(50)) await this.#attempt(this.#understate(lease));
       await this.#end(lease);
     }
+  }
+
+  /**
+   * An etcd that has lost its leadership forwards its last checkpoint, which may arrive after a renewal. The leader has
+   * to correct it. Call it when faults are over.
+   */
+  async #understate(lease: KnownLease): Promise<void> {
+    const { server } = this.#someMachine();
+    const asked = this.#model.now();
+    const hasTime = lease.mustExistAt(asked.atMs + CORRECTION_MS + 2000);
+    if (server?.options.leaseCheckpoints !== true || !hasTime) return;
+    // Until the correction, another leader would end it early.
+    lease.revokedAtMs = asked.atMs;
+    const body = LeaseCheckpointRequest.encode({
+      checkpoints: [{ id: lease.id, remainingTtl: 1 }],
+    });
+    server.propose(RequestKind.leaseCheckpoint, body, server.auth.ownRequester, () => {});
+    await this.#scheduler.sleep(CORRECTION_MS);
+    const leader = this.#machines().find((each) => each.server?.isLeader)?.server;
+    const isCorrected = leader?.lessor.get(lease.id)?.remainingTtlSeconds !== 1;
+    assert.ok(
+      isCorrected || !this.#model.hasOneLeaderSince(asked),
+      `lease ${lease.id} keeps a checkpoint that is too low`,
+    );
   }
 
   /** The workers seldom do: they wait for requests that the last leader has lost. */

@@ -51,11 +51,6 @@ export class LeaseCheckpoints {
     });
   }
 
-  /** Number of leases whose checkpoint is planned; for tests. */
-  get plannedLeases(): number {
-    return this.#due.size;
-  }
-
   start(): void {
     const { clock } = this.#dependencies;
     clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS.value);
