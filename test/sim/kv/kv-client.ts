@@ -26,8 +26,8 @@ import { invalidity } from './validation.js';
 /** Requests come in bursts, so that they meet each other's turns. */
 const MOST_AT_ONCE = 5;
 const LONGEST_PAUSES_MS = [100, 200, 400];
-/** Long runs are mostly waits. The pauses grow by their first length with each such number of calls. */
-const CALLS_PER_SLOWDOWN = 100;
+/** Long runs are mostly waits. After so many calls the pauses are twice as long, and they grow with the square. */
+const CALLS_PER_SLOWDOWN = 70;
 const LONGEST_STREAM_PAUSE_MS = 100;
 /** A caller who gives up does so in one of the first turns. */
 const SHORT_TIMEOUT_MS = 0.005;
@@ -88,6 +88,8 @@ export class KvClient {
   readonly #running: Promise<void>;
   readonly #loading = new Set<SimMachine>();
   #grants = 0;
+  #hasRule = false;
+  #wake: (() => void) | undefined;
   #isStopped = false;
 
   constructor(cluster: KvCluster, seed: number, scheduler: Scheduler) {
@@ -101,7 +103,12 @@ export class KvClient {
   /** Resolves when nothing is under way any more, and its leases are revoked. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#wake?.();
     await this.#running;
+    await Promise.all(this.#underWay);
+    // A quota has a watcher, and nothing may be left of the clients.
+    if (this.#hasRule) await this.#insist(this.#requests.noRule());
+    for (const id of this.#leases.keys()) this.#revoke(id);
     await Promise.all(this.#underWay);
   }
 
@@ -140,15 +147,15 @@ export class KvClient {
     const dice = this.#dice;
     const longestPauseMs = dice.oneOf(LONGEST_PAUSES_MS);
     const wantsQuota = dice.chance(QUOTA_PERCENT);
-    let hasRule = false;
     await this.#insist(this.#requests.lastingKey('create'));
-    while (!this.#isStopped) {
-      const slowdown = 1 + this.#calls.size / CALLS_PER_SLOWDOWN;
-      await this.#scheduler.sleep(dice.below(longestPauseMs) * slowdown);
+    // After a loss of writes no model knows the answers.
+    while (!this.#isStopped && this.#cluster.hasOneHistory) {
+      const slowdown = 1 + (this.#calls.size / CALLS_PER_SLOWDOWN) ** 2;
+      await this.#pause(dice.below(longestPauseMs) * slowdown);
       this.#renewLeases();
       const hasUsers = this.#cluster.machines.some(({ server }) => server?.auth.isEnabled);
-      if (!hasRule && (wantsQuota || hasUsers)) {
-        hasRule = true;
+      if (!this.#hasRule && (wantsQuota || hasUsers)) {
+        this.#hasRule = true;
         await this.#insist(this.#requests.rule());
       }
       for (let left = dice.between(1, MOST_AT_ONCE); left > 0; left--) {
@@ -156,11 +163,14 @@ export class KvClient {
         await this.#scheduler.sleep(dice.below(3));
       }
     }
-    await Promise.all(this.#underWay);
-    // A quota has a watcher, and nothing may be left of the clients.
-    if (hasRule) await this.#insist(this.#requests.noRule());
-    for (const id of this.#leases.keys()) this.#revoke(id);
-    await Promise.all(this.#underWay);
+  }
+
+  /** {@link stop} ends it. */
+  #pause(durationMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+      this.#scheduler.after(durationMs, resolve);
+    });
   }
 
   /** Does something at a machine that serves, beside all else that is under way. */
@@ -206,7 +216,8 @@ export class KvClient {
     }
     if (kind === 'slow') return this.readSlowlyAt(machine, SLOW_READ_MS);
     if (kind === 'entries') {
-      if (machine.server?.auth.isEnabled) await this.#logIn(machine);
+      const secret = `secret${dice.below(2 ** 30)}`;
+      if (machine.server?.auth.isEnabled) await logIn(machine, secret, this.#scheduler);
       return logReads(machine, this.#scheduler);
     }
     if (kind === 'keeping') {
@@ -268,10 +279,6 @@ export class KvClient {
     call.returnedAtMs = this.#scheduler.nowMs;
     call.isOlderCluster ||= isOlderCluster();
     call.compactedAfter = store?.compactedRevision ?? 0;
-  }
-
-  async #logIn(machine: SimMachine): Promise<void> {
-    await logIn(machine, `secret${this.#dice.below(2 ** 30)}`, this.#scheduler);
   }
 
   /** Close behind the newest revision, which reads in steps and lists from disk still need. */
