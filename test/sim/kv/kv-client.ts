@@ -335,8 +335,12 @@ export class KvClient {
   }
 }
 
-const isOpen = (error: unknown): boolean =>
-  error instanceof GrpcError && OPEN_OUTCOMES.has(error.code);
+function isOpen(error: unknown): boolean {
+  if (!(error instanceof GrpcError)) return false;
+  // The disk may fail while the answer to an applied write is read.
+  const isOfDisk = error.code === GrpcCode.unknown && /^E(IO|MFILE)\b/.test(error.details);
+  return isOfDisk || OPEN_OUTCOMES.has(error.code);
+}
 
 function isStreamable(range: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = range;
