@@ -40,8 +40,8 @@ const WEIGHTS = {
   'read the revision': 6,
   'stop reading': 4,
   'go on reading': 12,
-  compact: 2,
-  'fail to write': 2,
+  compact: 3,
+  'fail to write': 3,
 } as const;
 
 /** What the other clients know. */
@@ -172,13 +172,14 @@ export class ApiWatcher {
       case 'compact':
         return this.#raceCompaction(session);
       case 'fail to write':
-        return session.failWrites(dice.between(1, 3), dice.oneOf([0, 60, 60, 100]));
+        return session.failWrites(dice.between(1, 3), dice.oneOf([0, 60, 60, 60, 60, 100]));
     }
   }
 
   async #raceCompaction(session: WatchSession): Promise<void> {
     const revision = this.#past.seenRevision - this.#dice.below(3);
     if (session.user !== 'root' || revision <= session.compactedRevision) return;
+    session.stream?.goOnReading();
     session.client.call(KV.methods.compact, { revision }).catch(this.#failUnlessRefused);
     const startRevision = Math.max(1, session.compactedRevision, revision - 2 * LONGEST_PAST);
     const wish = { ...this.#wish(session), ...RESOURCE, watchId: RACE_ID, startRevision };
