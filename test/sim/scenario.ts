@@ -112,8 +112,11 @@ const KV_PERCENT = 35;
 const LEASE_HOLDERS_PERCENT = 30;
 const WATCH_PERCENT = 30;
 const QUOTAS_PERCENT = 15;
-/** Of the runs with small limits and the KV client, at least so many apply its entries over several turns. */
+/** Of the runs with small limits and the KV client, at least so many apply entries and stream ranges in several turns. */
 const LARGE_ENTRIES_PERCENT = 60;
+/** Of all its runs, at least so many have members that read from disk, and need a snapshot soon. */
+const FORGETFUL_PERCENT = 40;
+const FORGETFUL = { backendCacheBytes: 0, snapshotCount: 10, snapshotCatchupEntries: 1 };
 /** These have dice of their own. */
 const DRAWN_APART: ReadonlySet<Reader> = new Set([
   'undo',
@@ -140,7 +143,16 @@ export function scenarioOf(seed: number, given: Bias = {}): Scenario {
     readers.push('lease holders');
   if (new Dice(`${seed} watch`).chance(WATCH_PERCENT)) readers.push('whole Watch API');
   if (new Dice(`${seed} quotas`).chance(QUOTAS_PERCENT)) readers.push('quotas');
-  return { ...drawn, readers };
+  if (!hasKvClient(seed)) return { ...drawn, readers };
+  // It brings faults of its own, which must not take the place of the others.
+  const steps = bias.steps ?? drawn.steps + 1;
+  const isForgetful = new Dice(`${seed} KV server`).chance(FORGETFUL_PERCENT);
+  return {
+    ...drawn,
+    readers,
+    steps,
+    ...(isForgetful && { server: { ...FORGETFUL, ...drawn.server } }),
+  };
 }
 
 const hasKvClient = (seed: number): boolean => new Dice(`${seed} KV`).chance(KV_PERCENT);
@@ -157,7 +169,10 @@ function limitsOf(seed: number, { limits = {} }: Bias): Limits {
   if (!dice.chance(SMALL_LIMITS_PERCENT)) return limits;
   const percent = dice.oneOf(SMALL_KNOBS_PERCENTS);
   const hasLargeEntries = hasKvClient(seed) && dice.chance(LARGE_ENTRIES_PERCENT);
-  const turns = hasLargeEntries && { 'change.KEYS_PER_TURN': dice.oneOf([1, 2, 5]) };
+  const turns = hasLargeEntries && {
+    'change.KEYS_PER_TURN': dice.oneOf([1, 1, 2]),
+    'range-stream.CHUNK_BYTES': 100,
+  };
   return drawLimits(seed, percent, { ...turns, ...limits });
 }
 

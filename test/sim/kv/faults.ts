@@ -27,17 +27,22 @@ const NO_ROOM_MS = 1500;
 export const KV_FAULTS = {
   'it ends while it applies a large entry': {
     weight: 0,
-    async strike(machine, simulation, dice) {
+    async strike(given, simulation, dice) {
+      const end = dice.weighted({ stop: 3, kill: 1, losePower: 1 });
+      // A leader that is told to stop hands over first, and the entry is done by then.
+      const follower = simulation.machines.find(({ server }) => server?.isLeader === false);
+      const machine = end === 'stop' ? (follower ?? given) : given;
       const { process, server } = machine;
       if (server === undefined) return;
       const { backend } = server;
+      void simulation.clients.kvClient?.fillAt(machine);
       await simulation.asSoonAs(() => backend.isBusy && !backend.isFull, LONGEST_ENTRY_WAIT_MS);
       if (simulation.areFaultsOver || machine.process !== process || machine.isInCare) return;
-      const end = dice.weighted({ stop: 3, kill: 1, losePower: 1 });
       void machine[end]();
       startLater(simulation, dice, machine);
     },
   },
+  // A list of its old state waits for its client meanwhile, and a compaction then waits for that list.
   'it gets a snapshot while it serves': {
     weight: 0,
     async strike(machine, simulation) {
@@ -45,6 +50,8 @@ export const KV_FAULTS = {
       const leader = machines.find(({ server }) => server?.isLeader);
       const follower = machine === leader ? machines.find((each) => each !== leader) : machine;
       if (leader === undefined || follower === undefined) return;
+      await clients.kvClient?.fillAt(follower);
+      if (simulation.areFaultsOver) return;
       network.cut(leader.name, follower.name);
       const { snapshotCount, snapshotCatchupEntries } = leader.options;
       const writing = clients.writeMuch(() => leader, snapshotCount + snapshotCatchupEntries + 1);
@@ -56,6 +63,8 @@ export const KV_FAULTS = {
         () => follower.server?.store.isReadable === false,
         SNAPSHOT_WAIT_MS,
       );
+      await scheduler.sleep(SETTLE_MS);
+      clients.kvClient?.compactAt(leader);
     },
   },
   // The read follows at once and needs the disk. A comparison that came first would stop all writes with an alarm.
@@ -95,7 +104,8 @@ export const KV_FAULTS = {
   'its disk has no room to spare': {
     weight: 0,
     async strike({ disk }, { scheduler }, dice) {
-      disk.freeBytes = LEAVES_FREE_BYTES.put + dice.between(1, 20_000);
+      disk.freeBytes =
+        LEAVES_FREE_BYTES[dice.oneOf(['put', 'deletion'] as const)] + dice.between(1, 20_000);
       await scheduler.sleep(NO_ROOM_MS);
       disk.freeBytes = 1e12;
     },
@@ -109,9 +119,12 @@ export const KV_FAULTS = {
           .call(Maintenance.methods.downgrade, { action, version: '3.6' })
           .catch(() => {});
       };
+      // A new cluster has no version yet.
+      await simulation.asSoonAs(() => machine.server?.cluster.version === '3.7.0', LONGEST_WAIT_MS);
+      if (simulation.areFaultsOver) return;
       ask(Action.ENABLE);
       await simulation.asSoonAs(() => machine.server?.cluster.version === '3.6.0', LONGEST_WAIT_MS);
-      await simulation.scheduler.sleep(dice.exponential(simulation.scenario.faultMs));
+      await simulation.scheduler.sleep(SETTLE_MS + dice.exponential(simulation.scenario.faultMs));
       ask(Action.CANCEL);
     },
   },
@@ -126,11 +139,11 @@ export function kvWeights({
   const hasShortLog = members > 2 && snapshotCount + snapshotCatchupEntries <= SHORT_LOG_ENTRIES;
   const readsFromDisk = members > 2 && !hasDisasters && backendCacheBytes <= SMALL_CACHE_BYTES;
   return {
-    'it gets a snapshot while it serves': hasShortLog ? 100 : 0,
-    'its store loses a record that a client then reads': readsFromDisk ? 60 : 0,
-    'it ends while it applies a large entry': scenario.limits?.['change.KEYS_PER_TURN'] ? 50 : 0,
-    'its memory is used up until it raises an alarm': 12,
-    'its disk has no room to spare': 12,
-    'a downgrade begins, and is cancelled': 15,
+    'it gets a snapshot while it serves': hasShortLog ? 120 : 0,
+    'its store loses a record that a client then reads': readsFromDisk ? 120 : 0,
+    'it ends while it applies a large entry': scenario.limits?.['change.KEYS_PER_TURN'] ? 200 : 0,
+    'its memory is used up until it raises an alarm': 30,
+    'its disk has no room to spare': 35,
+    'a downgrade begins, and is cancelled': 40,
   };
 }

@@ -15,6 +15,7 @@ import { GrpcError } from '../../support/grpc.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Scheduler } from '../scheduler.js';
+import { WAY_MS } from '../stream.js';
 import { callStream, callUnary, TIMEOUT } from './calls.js';
 import { Census } from './census.js';
 import { headerOf, type KvCall, KvJudge } from './judge.js';
@@ -29,8 +30,8 @@ const LONGEST_PAUSES_MS = [100, 200, 400];
 /** Long runs are mostly waits. After so many calls the pauses are twice as long, and they grow with the square. */
 const CALLS_PER_SLOWDOWN = 70;
 const LONGEST_STREAM_PAUSE_MS = 100;
-/** A caller who gives up does so in one of the first turns. */
-const SHORT_TIMEOUT_MS = 0.005;
+/** A caller who gives up does so as soon as its request has arrived. */
+const SHORT_TIMEOUT_MS = 1.1 * WAY_MS;
 /** In so many runs the tenant has a quota; also in all that have users, for whom a refusal takes another way. */
 const QUOTA_PERCENT = 20;
 const SLOW_READ_MS = 500;
@@ -48,7 +49,7 @@ const WEIGHTS = {
   metrics: 6,
   entries: 8,
   slow: 10,
-  keeping: 1,
+  keeping: 2,
 } as const;
 
 /** After these a request may have happened or not. */
@@ -131,6 +132,15 @@ export class KvClient {
     void this.#begin(() =>
       this.#record(machine, op, false, callUnary(this.#clientOf(machine), op, options)),
     );
+  }
+
+  /** Puts several keys. */
+  async fillAt(machine: SimMachine): Promise<void> {
+    await this.#begin(() => this.#send(machine, this.#requests.fill()));
+  }
+
+  compactAt(machine: SimMachine): void {
+    void this.#begin(() => this.#compact(machine));
   }
 
   readLastingKeyAt(machine: SimMachine): void {
@@ -231,7 +241,7 @@ export class KvClient {
         return refused(callUnary(client, op), new EtcdError(invalid).message);
       return this.#send(machine, op);
     }
-    const pauseMs = dice.chance(30) ? dice.below(LONGEST_STREAM_PAUSE_MS) : 0;
+    const pauseMs = dice.chance(50) ? dice.below(LONGEST_STREAM_PAUSE_MS) : 0;
     return this.#stream(machine, this.#requests.streamed(), pauseMs);
   }
 

@@ -67,12 +67,16 @@ export class KvRequests {
 
   /** Any request. Few of them are invalid. */
   next(): RequestOp {
-    if (this.#filled.length === 0) return whole(this.#make('fill'));
+    if (this.#filled.length === 0) return this.fill();
     const kind = this.#dice.weighted(WEIGHTS);
     for (;;) {
       const op = whole(this.#make(kind));
       if (kind === 'malformed' || invalidity(op) === undefined || this.#dice.chance(5)) return op;
     }
+  }
+
+  fill(): RequestOp {
+    return whole(this.#make('fill'));
   }
 
   /** A range for RangeStream, which refuses most orders and all filters. */
