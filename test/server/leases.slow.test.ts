@@ -48,6 +48,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
   const state = {
     isLeader: false,
     leader: 1n,
+    term: 1,
     committedIndex: 5,
     appliedIndex: 5,
     leaderUrls: undefined as readonly string[] | undefined,
@@ -95,7 +96,9 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
         get isLeader() {
           return state.isLeader;
         },
-        term: 1,
+        get term() {
+          return state.term;
+        },
         entries: (first, last) =>
           state.logged
             .map((data, at) => ({
@@ -887,6 +890,23 @@ describe('A lease whose id is revoked and granted again in entries that are not 
     state.logged = REPLACEMENT;
     clock.advance(301_000);
     assert.deepEqual(state.proposed, []);
+  });
+
+  it('expires in a later term of an idle cluster, if another leader has dropped them', () => {
+    const { clock, lessor, lead, state } = createMember();
+    lead();
+    lessor.grant(1n, 2);
+    state.logged = REPLACEMENT;
+    clock.advance(3000);
+    lessor.demote();
+    state.logged = [];
+    state.term += 2;
+    lead();
+    clock.advance(4000);
+    assert.deepEqual(
+      state.proposed.map(({ kind }) => kind),
+      [RequestKind.leaseRevoke],
+    );
   });
 
   it('expires if they are refused, though more of them follow', () => {

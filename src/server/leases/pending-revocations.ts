@@ -19,8 +19,8 @@ export class PendingRevocations {
   readonly #revocations = new Map<bigint, number>();
   /** The same for grants that follow a revocation of their id. */
   readonly #grants = new Map<bigint, number>();
-  /** The first such grant that {@link mayBeReplaced} has found for a lease. */
-  readonly #awaitedGrants = new WeakMap<Lease, number>();
+  /** The first such grant that {@link mayBeReplaced} has found for a lease in this term. */
+  #awaitedGrants = new WeakMap<Lease, number>();
   #term = 0;
   #searchedIndex = 0;
 
@@ -61,6 +61,7 @@ export class PendingRevocations {
       this.#searchedIndex = 0;
       this.#revocations.clear();
       this.#grants.clear();
+      this.#awaitedGrants = new WeakMap();
     }
     const appliedIndex = backend.consistentIndex;
     forgetUpTo(this.#revocations, appliedIndex);
