@@ -7,6 +7,7 @@ import { GrpcError } from '../support/grpc.js';
 import type { SimClient } from './client.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimStream } from './stream.js';
+import { wantedEvents } from './wanted-events.js';
 import { askForProgress } from './watcher.js';
 
 /** What may be watched: everything, the keys of a prefix, one key. */
@@ -104,16 +105,13 @@ export class PartWatcher {
   }
 
   #checkOne({ range, first, last, events }: Watched): void {
-    const wanted: string[] = [];
-    for (let revision = first; revision <= last; revision++) {
-      for (const { key, stored } of this.#whole.at(revision)) {
-        const isInside = range.rangeEnd === '' ? key === range.key : key.startsWith(range.key);
-        if (isInside || range.key === '\0') wanted.push(`${revision} ${key}=${stored?.value}`);
-      }
-    }
     const told = events.map(({ kv, type }) => {
       const value = type === 0 ? kv?.value.toString() : undefined;
       return `${kv?.modRevision} ${kv?.key.toString()}=${value}`;
+    });
+    const wanted = wantedEvents(this.#whole, { first, last }, told, (revision, { key, stored }) => {
+      const isInside = range.rangeEnd === '' ? key === range.key : key.startsWith(range.key);
+      return isInside || range.key === '\0' ? `${revision} ${key}=${stored?.value}` : undefined;
     });
     assert.deepEqual(told, wanted, `a watch of ${range.key} from ${first} to ${last}`);
   }

@@ -7,6 +7,7 @@ import {
 import { Event, Event_EventType as EventType } from '../../src/proto/generated/mvccpb.js';
 import type { StoredValue } from '../cluster/support/operations.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
+import { wantedEvents } from './wanted-events.js';
 
 const NO_ID = -1n;
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
@@ -288,17 +289,15 @@ const textOf = (stored: StoredValue | undefined): string =>
     : `${stored.value}@${stored.modRevision}/${stored.createRevision}/${stored.version}`;
 
 function checkEvents({ wish, first, last, told }: Watched, whole: Revisions): void {
-  const wanted: string[] = [];
-  for (let revision = Math.max(first, FIRST_REVISION + 1); revision <= last; revision++) {
-    for (const { key, stored } of whole.at(revision)) {
-      const filter = stored === undefined ? FilterType.NODELETE : FilterType.NOPUT;
-      if (!contains(wish, key) || wish.filters.includes(filter)) continue;
-      wanted.push(`${revision} ${key}=${textOf(stored)}`);
-    }
-  }
   const got = told.map(({ event: { type, kv } }) => {
     const stored = type === EventType.PUT && kv ? { ...kv, value: `${kv.value}` } : undefined;
     return `${kv?.modRevision} ${kv?.key}=${textOf(stored)}`;
+  });
+  const span = { first: Math.max(first, FIRST_REVISION + 1), last };
+  const wanted = wantedEvents(whole, span, got, (revision, { key, stored }) => {
+    const filter = stored === undefined ? FilterType.NODELETE : FilterType.NOPUT;
+    if (!contains(wish, key) || wish.filters.includes(filter)) return undefined;
+    return `${revision} ${key}=${textOf(stored)}`;
   });
   assert.deepEqual(got, wanted, `${describe(wish)} to ${last}`);
   for (const { event, compactedRevision } of told) {
