@@ -190,9 +190,10 @@ export class ApplyQueue {
         return;
       }
       // The first entry never pauses: a failed backend stays full, and it is the entry that reports the failure.
-      if (count > 0 && this.#mustPause(count, deadlineMs)) this.#pause();
-      else if (this.#awaitsWal(entry)) this.#state = 'awaits WAL';
-      if (this.#state !== 'between entries') {
+      const mustPause = count > 0 && this.#mustPause(count, deadlineMs);
+      if (mustPause || this.#awaitsWal(entry)) {
+        if (mustPause) this.#pause();
+        else this.#state = 'awaits WAL';
         if (this.#offset > 0) this.#driver.outlets.owner.applied(this.#index);
         return;
       }
