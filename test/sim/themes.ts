@@ -277,8 +277,28 @@ export const LEASE_CHECKPOINTS: Bias = {
   },
 };
 
+/** More is committed than Raft hands over at once, with large entries in it, while further writes wait to be proposed. */
+export const BACKLOGS: Bias = {
+  members: 3,
+  steps: 2,
+  stepMs: [300, 600],
+  faultMs: [150, 300],
+  faults: { 'the disk is slow': 3, 'the process stands still': 1 },
+  writers: 10,
+  longestPauseMs: 30,
+  readers: [],
+  leaderPercent: 50,
+  server: { electionTicks: 10, snapshotCount: 1000, maxUnappliedBytes: 2 ** 30 },
+  limits: {
+    'apply-queue.MAX_COMMITTED_BYTES': 200,
+    'change.KEYS_PER_TURN': 1,
+    'open-store.DEFAULT_MAX_UNFLUSHED_BYTES': 200,
+    'raft-node.MAX_UNCOMMITTED_BYTES': 1000,
+  },
+};
+
 /** Themes that need several small limits at once, which chance seldom brings together. */
-export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS, LEASE_CHECKPOINTS];
+export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS, LEASE_CHECKPOINTS, BACKLOGS];
 
 /** Any of them may be the theme of a run. */
 export const THEMES: readonly Bias[] = [

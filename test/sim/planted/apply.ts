@@ -1,5 +1,6 @@
 /** Bugs of the loop that applies entries. They show only with small limits. */
 import { ApplyQueue } from '../../../src/server/replication/apply-queue.js';
+import { BACKLOGS } from '../themes.js';
 import { getterOf, instead, type PlantedBug } from './plant.js';
 
 const state = getterOf(ApplyQueue.prototype, 'state');
@@ -11,7 +12,6 @@ export const APPLY_BUGS: Readonly<Record<string, PlantedBug>> = {
         return state.call(this) === 'between entries' ? 'idle' : state.call(this);
       },
     }),
-    // The seeds of CI must find it as they are.
-    bias: {},
+    bias: BACKLOGS,
   },
 };
