@@ -163,8 +163,14 @@ export class ApplyQueue {
     this.#whenEmpty?.();
   }
 
+  /** Only the end of an entry leaves the state `in entry`. */
+  #enter(state: State): void {
+    invariant(this.#state !== 'in entry', 'no entry begins while another is open');
+    this.#state = state;
+  }
+
   #pause(): void {
-    this.#state = 'paused';
+    this.#enter('paused');
     if (!this.#backend.isFull) this.#clock.setImmediate(this.#resume);
     else this.#backend.whenNotFull().then(this.#resume, this.#fail);
   }
@@ -177,7 +183,7 @@ export class ApplyQueue {
   };
 
   #applySlice(): void {
-    this.#state = 'between entries';
+    this.#enter('between entries');
     const deadlineMs = this.#clock.nowMs() + APPLY_SLICE_MS.value;
     let count = 0;
     for (let message = this.#messages[0]; message !== undefined; message = this.#messages[0]) {
@@ -193,14 +199,14 @@ export class ApplyQueue {
       const mustPause = count > 0 && this.#mustPause(count, deadlineMs);
       if (mustPause || this.#awaitsWal(entry)) {
         if (mustPause) this.#pause();
-        else this.#state = 'awaits WAL';
+        else this.#enter('awaits WAL');
         if (this.#offset > 0) this.#driver.outlets.owner.applied(this.#index);
         return;
       }
       if (!this.#apply(entry)) return;
       count++;
     }
-    this.#state = 'idle';
+    this.#enter('idle');
     this.#whenEmpty?.();
     this.#whenEmpty = undefined;
   }
@@ -213,9 +219,8 @@ export class ApplyQueue {
   /** Returns false if the entry takes several turns. Ticks, messages and writes to the log continue meanwhile. */
   #apply(entry: Entry): boolean {
     const { index } = entry;
-    invariant(this.#state === 'between entries', 'no entry begins while another is open');
     invariant(index === this.#index + 1, 'entries are applied without gaps', index, this.#index);
-    this.#state = 'in entry';
+    this.#enter('in entry');
     this.#index = index;
     this.#offset++;
     const applying = this.#driver.outlets.applier.apply(entry);
