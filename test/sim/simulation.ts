@@ -42,6 +42,8 @@ const PROGRESS_WRITES = 5;
 const RESTART_MS = 1000;
 /** In a second; busy clusters have a tenth of that. */
 const MOST_HAPPENINGS = 30_000;
+/** With small limits, a burst of work takes a turn for each key. The same rate then holds over so many seconds. */
+const SMALL_LIMITS_PACE_SECONDS = 5;
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
 /** How many members have each departure from etcd's Raft. The others behave as an etcd does. */
@@ -95,10 +97,13 @@ export class Simulation {
   readonly #lookouts = new Set<() => void>();
   #spares = 0;
   /** The one that passes, and how much had happened before it. */
-  #second = { endMs: 0, happenings: 0 };
+  #period = { endMs: 0, happenings: 0 };
+  readonly #paceSeconds: number;
 
   constructor({ seed, scenario, loggerOf }: SimulationOptions) {
     this.dice = new Dice(seed);
+    const hasSmallLimits = Object.keys(scenario.limits ?? {}).length > 0;
+    this.#paceSeconds = hasSmallLimits ? SMALL_LIMITS_PACE_SECONDS : 1;
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
     this.witness = new SimWitness(
@@ -280,9 +285,10 @@ export class Simulation {
   /** Throws if members keep each other busy with nothing. */
   #checkPace(): void {
     const { nowMs, happenings } = this.scheduler;
-    if (nowMs >= this.#second.endMs) this.#second = { endMs: nowMs + 1000, happenings };
-    const count = happenings - this.#second.happenings;
-    if (count >= MOST_HAPPENINGS) throw new Error(`too much happens: ${this.describe()}`);
+    const seconds = this.#paceSeconds;
+    if (nowMs >= this.#period.endMs) this.#period = { endMs: nowMs + seconds * 1000, happenings };
+    const count = happenings - this.#period.happenings;
+    if (count >= seconds * MOST_HAPPENINGS) throw new Error(`too much happens: ${this.describe()}`);
   }
 
   /** Lets time pass, and then some more if a fault has not come about; throws as soon as something is wrong. */

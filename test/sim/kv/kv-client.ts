@@ -308,7 +308,9 @@ export class KvClient {
     await this.#clientOf(machine)
       .call(KV.methods.compact, request, TIMEOUT)
       .catch((error: unknown) => {
-        if (!String(error).includes('has been compacted')) throw error;
+        // On a disk that cannot be read, only the removal of the records fails.
+        const isPutOff = request.physical && String(error).includes('failed and will be retried');
+        if (!isPutOff && !String(error).includes('has been compacted')) throw error;
       });
     assert.ok(store.compactedRevision >= revision, `revision ${revision} is not compacted`);
   }
