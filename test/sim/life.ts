@@ -139,6 +139,7 @@ export class Life implements Clock {
   }
 
   setImmediate(callback: () => void): void {
+    this.#scheduler.turns++;
     this.later(TURN_MS, callback);
   }
 }

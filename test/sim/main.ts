@@ -26,9 +26,10 @@ import { COMMANDS } from './recovery/coverage.js';
 import { type Outcome, reduce, simulate } from './run.js';
 import { scenarioOf } from './scenario.js';
 import { Situations } from './situations.js';
-import { THEMES } from './themes.js';
+import { SMALL_THEMES, THEMES } from './themes.js';
 
-const SEEDS_PER_LOOK = 20;
+const SEEDS_PER_LOOK = 10;
+const ALL_THEMES = [...THEMES, ...SMALL_THEMES];
 
 const { values } = parseArgs({
   options: {
@@ -97,7 +98,7 @@ for (; lives < most && performance.now() < endMs; lives++) {
   )
     break;
   const seed = first + lives * every;
-  const theme = values.themes && seed % 2 === 1 && THEMES[(seed >> 1) % THEMES.length];
+  const theme = values.themes && seed % 2 === 1 && ALL_THEMES[(seed >> 1) % ALL_THEMES.length];
   const plan = { ...kept, seed, bias: { ...theme, ...bias }, without, loggerOf };
   if (values.small && Object.keys(scenarioOf(plan.seed, bias).limits ?? {}).length === 0) {
     skipped++;

@@ -27,7 +27,8 @@ export class NeverRun {
   constructor() {
     this.#session.connect();
     this.#session.post('Profiler.enable');
-    this.#session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: false });
+    // V8 optimizes no function whose calls it counts.
+    this.#session.post('Profiler.startPreciseCoverage', { callCount: false, detailed: false });
   }
 
   /** A module that nobody loads has no functions for V8. */

@@ -42,8 +42,11 @@ const PROGRESS_WRITES = 5;
 const RESTART_MS = 1000;
 /** In a second; busy clusters have a tenth of that. */
 const MOST_HAPPENINGS = 30_000;
-/** With small limits, a burst of work takes a turn for each key. The same rate then holds over so many seconds. */
-const SMALL_LIMITS_PACE_SECONDS = 5;
+/**
+ * With small limits, work takes a turn for each key. So turns count less, and over a longer time. A member that takes
+ * turns without a pause still exceeds the rate.
+ */
+const PACE = { usual: { seconds: 1, turnShare: 1 }, small: { seconds: 5, turnShare: 1 / 3 } };
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
 /** How many members have each departure from etcd's Raft. The others behave as an etcd does. */
@@ -98,12 +101,12 @@ export class Simulation {
   #spares = 0;
   /** The one that passes, and how much had happened before it. */
   #period = { endMs: 0, happenings: 0 };
-  readonly #paceSeconds: number;
+  readonly #pace: typeof PACE.usual;
 
   constructor({ seed, scenario, loggerOf }: SimulationOptions) {
     this.dice = new Dice(seed);
     const hasSmallLimits = Object.keys(scenario.limits ?? {}).length > 0;
-    this.#paceSeconds = hasSmallLimits ? SMALL_LIMITS_PACE_SECONDS : 1;
+    this.#pace = hasSmallLimits ? PACE.small : PACE.usual;
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
     this.witness = new SimWitness(
@@ -284,8 +287,9 @@ export class Simulation {
 
   /** Throws if members keep each other busy with nothing. */
   #checkPace(): void {
-    const { nowMs, happenings } = this.scheduler;
-    const seconds = this.#paceSeconds;
+    const { nowMs, turns } = this.scheduler;
+    const { seconds, turnShare } = this.#pace;
+    const happenings = this.scheduler.happenings - turns * (1 - turnShare);
     if (nowMs >= this.#period.endMs) this.#period = { endMs: nowMs + seconds * 1000, happenings };
     const count = happenings - this.#period.happenings;
     if (count >= seconds * MOST_HAPPENINGS) throw new Error(`too much happens: ${this.describe()}`);

@@ -211,6 +211,9 @@ const STARVED: Bias = {
   server: { snapshotCount: 10, snapshotCatchupEntries: 1, walSegmentBytes: 4096, electionTicks: 3 },
 };
 
+/** A member that must stop, because a write to its WAL or its store has failed. */
+const FAILED_WRITES: Bias = { ...POWER_CUTS, steps: 3, faults: { 'a write fails': 1 } };
+
 /** Two members that turn to a slow witness at the same time. Not a theme: any run may have a witness. */
 export const PAIRS: Bias = {
   members: 2,
@@ -315,4 +318,5 @@ export const THEMES: readonly Bias[] = [
   DAMAGED_FILES,
   { ...FULL_DISKS, steps: 1, writers: 1, longestPauseMs: 300, readers: [] },
   STARVED,
+  FAILED_WRITES,
 ];

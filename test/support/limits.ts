@@ -53,19 +53,25 @@ export function useLimits(limits: Limits): () => void {
  * leaves the others as they were.
  */
 export function drawLimits(seed: number | string, percent: number, given: Limits = {}): Limits {
-  let limits = given;
-  let wanted = KNOBS.flatMap(({ name, small }) => {
-    const dice = new Dice(`${seed} ${name}`);
-    return dice.chance(percent) && !(name in given) ? [{ [name]: dice.oneOf(small) }] : [];
+  const before = current();
+  set(given);
+  const limits = { ...given };
+  let wanted = KNOBS.flatMap((each) => {
+    const dice = new Dice(`${seed} ${each.name}`);
+    const isWanted = dice.chance(percent) && !(each.name in given);
+    return isWanted ? [{ knob: each, value: dice.oneOf(each.small) }] : [];
   });
   // A value that breaks a relation may fit once another knob is small.
   for (let count = Number.POSITIVE_INFINITY; wanted.length < count; ) {
     count = wanted.length;
-    wanted = wanted.filter((one) => {
-      const isRefused = brokenRelation({ ...limits, ...one }) !== undefined;
-      if (!isRefused) limits = { ...limits, ...one };
-      return isRefused;
+    wanted = wanted.filter(({ knob, value }) => {
+      Object.assign(knob, { value });
+      const fits = declared.relations.every(({ holds }) => holds());
+      if (fits) limits[knob.name] = value;
+      else Object.assign(knob, { value: knob.production });
+      return !fits;
     });
   }
+  set(before);
   return limits;
 }

@@ -175,7 +175,7 @@ export class Compactor {
       this.jobs[MAX_WAITING_JOBS.value - 1] = { ...last, revision, intervalMs };
       return last.outcome;
     }
-    let resolve: Job['resolve'] = () => {};
+    let resolve!: Job['resolve'];
     const outcome = new Promise<CompactionOutcome>((settle) => {
       resolve = settle;
     });
