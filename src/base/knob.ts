@@ -24,8 +24,26 @@ export interface KnobRelation {
 /** Everything that the loaded modules have declared. */
 export const declared = { knobs: [] as Knob[], relations: [] as KnobRelation[] };
 
+/**
+ * A class, because its fields begin as undefined. In an object literal, one knob with a fraction makes V8 store all
+ * values as floats, and hot paths then divide and index with floats.
+ */
+class DeclaredKnob implements Knob {
+  readonly name: string;
+  readonly value: number;
+  readonly production: number;
+  readonly small: readonly number[];
+
+  constructor(name: string, production: number, small: readonly number[]) {
+    this.name = name;
+    this.value = production;
+    this.production = production;
+    this.small = small;
+  }
+}
+
 export function knob(name: string, production: number, small: readonly number[]): Knob {
-  const created = { name, value: production, production, small };
+  const created = new DeclaredKnob(name, production, small);
   declared.knobs.push(created);
   return created;
 }
