@@ -214,6 +214,31 @@ const STARVED: Bias = {
 /** A member that must stop, because a write to its WAL or its store has failed. */
 const FAILED_WRITES: Bias = { ...POWER_CUTS, steps: 3, faults: { 'a write fails': 1 } };
 
+/** Data of an etcd or of an earlier version is converted at a start. */
+const CONVERSIONS: Bias = {
+  ...POWER_CUTS,
+  steps: 3,
+  stepMs: [300, 800],
+  faultMs: [1, 100],
+  faults: {
+    'it was an etcd, and is taken over': 2,
+    'it was an earlier version, and is upgraded': 1,
+  },
+};
+
+/** Lists from disk wait for their clients while a snapshot replaces the store. */
+const SLOW_LISTS: Bias = {
+  members: 3,
+  steps: 2,
+  stepMs: [300, 600],
+  faults: { 'it gets a snapshot while it serves': 1 },
+  writers: 1,
+  longestPauseMs: 200,
+  readers: ['whole KV API'],
+  limits: { 'answer.MAX_LOADED_BYTES': 0 },
+  server: { snapshotCount: 10, snapshotCatchupEntries: 1, backendCacheBytes: 0 },
+};
+
 /** Two members that turn to a slow witness at the same time. Not a theme: any run may have a witness. */
 export const PAIRS: Bias = {
   members: 2,
@@ -319,4 +344,6 @@ export const THEMES: readonly Bias[] = [
   { ...FULL_DISKS, steps: 1, writers: 1, longestPauseMs: 300, readers: [] },
   STARVED,
   FAILED_WRITES,
+  CONVERSIONS,
+  SLOW_LISTS,
 ];
