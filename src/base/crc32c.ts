@@ -3,9 +3,7 @@
  * far, and get the one that includes `bytes`. Long inputs go to the processor's instruction, through
  * `@node-rs/crc32`. Tables serve short ones, and all where that library does not load.
  */
-
 import { createRequire } from 'node:module';
-import { knob } from './knob.js';
 
 /** See scripts/copy-crc-library.mjs. */
 const LIBRARY_PATH = '../../programs/crc32/index.cjs';
@@ -21,7 +19,7 @@ export const MIN_NATIVE_BYTES = 400;
 export const LOAD_AFTER_BYTES = 16 << 20;
 const SLICES = 16;
 /** For fewer bytes, creating a DataView costs more than it saves. */
-const MIN_WORDWISE_BYTES = knob('crc32c.MIN_WORDWISE_BYTES', 64, [16]);
+const MIN_WORDWISE_BYTES = 64;
 
 /**
  * Table k, at [k · 256, (k + 1) · 256), advances a byte by k more zero bytes. With 16 tables, one step
@@ -99,7 +97,7 @@ export function crc32cByTables(
   let state = ~crc;
   let offset = start;
   // The loop bounds guarantee that these values exist; the casts only tell the compiler.
-  if (end - start >= MIN_WORDWISE_BYTES.value) {
+  if (end - start >= MIN_WORDWISE_BYTES) {
     const view = knownView ?? viewOf(bytes);
     for (const last = end - 16; offset <= last; offset += 16) {
       const first = state ^ view.getInt32(offset, true);
