@@ -104,6 +104,9 @@ function handleLowerTerm(core: RaftCore, message: Message): void {
   } else if (type === MessageType.preVote) {
     // Without a response, two members with different terms could wait for each other forever.
     core.send({ type: MessageType.preVoteResponse, to: from, term: core.term, reject: true });
+  } else if (type === MessageType.vote && !(core.mayCampaign && core.promotable)) {
+    // Otherwise its own election would tell the candidate the term.
+    core.send({ type: MessageType.voteResponse, to: from, term: core.term, reject: true });
   } else if (type === MessageType.storageAppendResponse) {
     // A pending write of the new term may still overwrite these entries, so ignore them. A snapshot contains
     // only committed entries, so it is valid in any term.

@@ -34,6 +34,15 @@ test('§5.1: requests of an older term have no effect', () => {
   assert.equal(node.storage.lastIndex(), 0);
 });
 
+test('§5.1: a member that may not campaign tells a candidate of an older term its own', () => {
+  const node = new LoneNode({ hardState: { term: 9, vote: 0n, commit: 0 } });
+  const request = { type: MessageType.vote, from: 2n, term: 2 };
+  assert.deepEqual(node.step(request), []);
+  node.raw.allowCampaigns(false);
+  const answers = node.step(request).map(({ type, to, term, reject }) => [type, to, term, reject]);
+  assert.deepEqual(answers, [[MessageType.voteResponse, 2n, 9, true]]);
+});
+
 test('§5.2: without a leader an election starts, within one to two election timeouts', () => {
   const timeouts = new Set<number>();
   for (let seed = 1; seed <= 100; seed++) {
