@@ -2,8 +2,8 @@ import { invariant } from './invariant.js';
 
 /**
  * A size, count or time that only chooses a path or ends a turn: clients get the same answers with each of its values.
- * Tests make it small, so that small loads run the code of large ones (docs/simulation.md). A limit that refuses work
- * is not a knob. Nothing in `src/` changes a knob.
+ * Tests make it small, so that small loads run the code of large ones (docs/simulation.md). A limit past which a
+ * client gets an error is a knob only if the tests expect that error. Nothing in `src/` changes a knob.
  */
 export interface Knob {
   /** The file and the constant, such as `apply-queue.APPLY_SLICE_MS`. */

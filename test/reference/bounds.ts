@@ -115,7 +115,7 @@ const databaseBounds = (small: Small): Bound[] => [
   ],
   [
     'dead parts of that list in tables',
-    `twice the list, plus ${size(space.TOLERATED_LIST_TABLE_BYTES)}`,
+    `twice the list, plus ${size(space.TOLERATED_LIST_TABLE_BYTES.value)}`,
     '`SpaceReclaimer`',
     'headroom',
   ],

@@ -14,6 +14,9 @@ const REASONS = join(SOURCE, '..', '..', 'test', 'data', 'sim', 'never-run.json'
 const REQUIRED =
   /^(server\/(apply|kv|leases|replication)|mvcc(?!\/inspect\/)|api\/(kv|watch|lease))\//;
 
+/** The beginning of a method in the compiled code. */
+const METHOD = /(?<=\n {4})(?:async )?\*?((?:[gs]et )?#?\w+)\(.*\{$/gm;
+
 /** As `server/kv/range.ts sortRecords`. */
 type FunctionName = string;
 
@@ -55,12 +58,18 @@ export class NeverRun {
     const file = url.slice(this.#sourceUrl.length).replace(/\.js$/, '.ts');
     for (const { functionName, ranges } of functions) {
       const [whole] = ranges;
-      // V8 calls the code of a class's fields `<instance_members_initializer>`.
-      if (whole === undefined || !/^[\w#]/.test(functionName)) continue;
-      const place = `${file} ${whole.startOffset}`;
-      this.#names.set(place, `${file} ${functionName}`);
-      if (whole.count > 0) this.#ran.add(place);
+      if (whole === undefined || functionName === '') continue;
+      if (functionName.startsWith('<')) this.#addMethodsIn(url, file, whole);
+      else this.#names.set(`${file} ${whole.startOffset}`, `${file} ${functionName}`);
+      if (whole.count > 0) this.#ran.add(`${file} ${whole.startOffset}`);
     }
+  }
+
+  /** V8 counts a class's fields as one function, and may leave out the methods between them that have not run. */
+  #addMethodsIn(url: string, file: string, fields: Profiler.CoverageRange): void {
+    const text = readFileSync(new URL(url), 'utf8').slice(fields.startOffset, fields.endOffset);
+    for (const { 1: name, index = 0 } of text.matchAll(METHOD))
+      this.#names.set(`${file} ${fields.startOffset + index}`, `${file} ${name}`);
   }
 
   /** Required functions that have neither run nor a reason, and reasons that do not hold. */

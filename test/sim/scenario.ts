@@ -133,6 +133,7 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  */
 export function scenarioOf(seed: number, given: Bias = {}): Scenario {
   const bias = smallThemeOf(seed, given) ?? given;
+  // A theme that is drawn loses its limits, since half of the seeds must keep production's.
   const drawn = { ...withoutUndo(seed, bias), limits: limitsOf(seed, bias) };
   if (bias.readers !== undefined) return drawn;
   const readers = [...drawn.readers];

@@ -103,6 +103,7 @@ export class ApplyQueue {
     return this.#index;
   }
 
+  /** {@link add} reads it here, so that a test can plant a wrong answer (test/sim/planted/apply.ts). */
   get state(): State {
     return this.#state;
   }

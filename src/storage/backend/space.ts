@@ -1,5 +1,7 @@
 /** The disk space of the key bucket, and the list of its deleted records, by regions that can be rewritten one by one. */
+
 import { type Clock, sleep } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { Work } from '../space-budget.js';
 import { DELETED_PREFIX } from './buckets.js';
@@ -18,7 +20,7 @@ import type { SplitDatabase } from './split-database.js';
 
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
-export const TOLERATED_LIST_TABLE_BYTES = 8 << 20;
+export const TOLERATED_LIST_TABLE_BYTES = knob('space.TOLERATED_LIST_TABLE_BYTES', 8 << 20, [1000]);
 /** Enough for the sweep of a few million records. */
 const READER_PATIENCE_MS = 120_000;
 const READER_CHECK_MS = 100;
@@ -179,7 +181,7 @@ export class KeyBucketSpace {
   async freeMetadata(): Promise<void> {
     const database = this.#database();
     const listTableBytes = await database.metadata.tableBytes(DELETED_KEYS);
-    if (listTableBytes > 2 * this.listBytes + TOLERATED_LIST_TABLE_BYTES) {
+    if (listTableBytes > 2 * this.listBytes + TOLERATED_LIST_TABLE_BYTES.value) {
       await rewriteMetadata(database, DELETED_KEYS);
     }
     await OLD_LAYOUTS.oldMetadata.repair(database);

@@ -6,10 +6,10 @@
  * and 0.095. With 256 KiB of zeros at once, the average is the same, but the 99th percentile is higher.
  */
 
+import { knob } from '../../base/knob.js';
+
 /** Maximum number of zeros per write. */
-const ZEROS_AHEAD_BYTES = 128 << 10;
-/** Longer writes get no zeros, because they would use them up too quickly. */
-const MAX_WRITE_BYTES = ZEROS_AHEAD_BYTES / 2;
+const ZEROS_AHEAD_BYTES = knob('zeros-ahead.ZEROS_AHEAD_BYTES', 128 << 10, [512, 4096]);
 
 export class ZerosAhead {
   readonly #segmentSizeBytes: number;
@@ -30,8 +30,9 @@ export class ZerosAhead {
   behind(end: number, sizeBytes: number): number {
     if (end <= this.#writtenUntil) return 0;
     this.#writtenUntil = end;
-    if (sizeBytes > MAX_WRITE_BYTES) return 0;
-    const boundary = (Math.floor(end / ZEROS_AHEAD_BYTES) + 1) * ZEROS_AHEAD_BYTES;
+    // Longer writes get no zeros, because they would use them up too quickly.
+    if (sizeBytes > ZEROS_AHEAD_BYTES.value / 2) return 0;
+    const boundary = (Math.floor(end / ZEROS_AHEAD_BYTES.value) + 1) * ZEROS_AHEAD_BYTES.value;
     this.#writtenUntil = Math.max(end, Math.min(boundary, this.#segmentSizeBytes));
     return this.#writtenUntil - end;
   }

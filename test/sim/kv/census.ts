@@ -46,7 +46,11 @@ export class Census {
 
   /** Rejects with `GrpcError`. It gives up after `timeoutMs`. */
   async askForUsage(client: SimClient, timeoutMs: number, scheduler: Scheduler): Promise<void> {
-    const request = UsageRequest.encode({ prefix: Buffer.from(PREFIX) });
+    const request = UsageRequest.encode({
+      prefix: Buffer.from(PREFIX),
+      delimiter: Buffer.from('/'),
+      descend: true,
+    });
     const { path } = Inspect.methods.usage;
     const [bytes] = await callForMessages(client, path, request, { timeoutMs }, scheduler);
     const { header, total } = UsageResponse.decode(bytes as Buffer);

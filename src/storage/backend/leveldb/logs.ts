@@ -9,7 +9,9 @@
  * truncated at the first gap. The result is a prefix of the written data, in complete batches, and the
  * consistent index in it shows how far it reaches.
  */
+
 import { join } from 'node:path';
+import { knob } from '../../../base/knob.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, promised, readFully } from '../../disk.js';
@@ -18,7 +20,7 @@ import type { ManifestReader } from './manifest.js';
 
 const BATCH_HEADER_BYTES = 12;
 /** Bytes per read of a log. */
-const CHUNK_BYTES = 32 * BLOCK_BYTES;
+const CHUNK_BYTES = knob('logs.CHUNK_BYTES', 32 * BLOCK_BYTES, [BLOCK_BYTES]);
 
 export interface LogFile {
   readonly name: string;
@@ -132,7 +134,7 @@ export async function followChain(
   disk: Disk,
   path: string,
   nextSequence: number | undefined,
-  chunkBytes = CHUNK_BYTES,
+  chunkBytes = CHUNK_BYTES.value,
 ): Promise<{ readonly end: number; readonly nextSequence: number | undefined }> {
   const header = new BatchHeader();
   let expected = nextSequence;
