@@ -437,6 +437,7 @@ export class Simulation {
     await this.#reach(
       () =>
         this.#all(({ store }) => store.revision).every((revision) => revision === last()) &&
+        new Set(this.#all(({ store }) => store.compactedRevision)).size === 1 &&
         this.clients.haveHeardOf(last()),
       'somebody stays behind',
     );
@@ -492,7 +493,9 @@ export class Simulation {
   async #checkHashes(revision: number): Promise<void> {
     const hashes: number[] = [];
     for (const { server } of this.machines) {
-      void server?.store.hashByRevision(revision).then(({ hash }) => hashes.push(hash));
+      // A member that has just compacted at this revision would answer with the hash of that compaction.
+      const asked = server?.store.compactedRevision === revision ? 0 : revision;
+      void server?.store.hashByRevision(asked).then(({ hash }) => hashes.push(hash));
     }
     await this.#reach(() => hashes.length === this.machines.length, 'hashes take too long');
     assert.equal(new Set(hashes).size, 1, `hashes at revision ${revision}: ${hashes.join()}`);
