@@ -66,6 +66,8 @@ export interface DiskFile {
   sizeBytes(): Promise<number>;
   /** The size of this file if it still has a name, `path` or another. A simulated disk has no other programs. */
   sizeBytesAt?(path: string): Promise<number | undefined>;
+  /** Whether `path` leads to this file. */
+  isAt?(path: string): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -206,6 +208,12 @@ class NodeFile implements DiskFile {
       if (hasCode(error, 'ENOENT')) return undefined;
       throw error;
     }
+  }
+
+  async isAt(path: string): Promise<boolean> {
+    const own = await fstat(this.#descriptor, { bigint: true });
+    const found = await stat(path, { bigint: true }).catch(() => undefined);
+    return found?.ino === own.ino && found.dev === own.dev;
   }
 
   async close(): Promise<void> {

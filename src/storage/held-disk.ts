@@ -2,7 +2,14 @@ import { dirname, resolve, sep } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
-import type { Disk, DiskFile, OpenMode, OpenOptions, PinnedDirectory } from './disk.js';
+import {
+  type Disk,
+  type DiskFile,
+  hasCode,
+  type OpenMode,
+  type OpenOptions,
+  type PinnedDirectory,
+} from './disk.js';
 import { type Hold, showPath, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
@@ -41,6 +48,8 @@ class FilesGoneError extends Error {
  * 2. A root may also stay, and get other content. Three *landmarks* reveal that: the open segment is gone, or `backend`
  *    or `snap` is another directory. Then the member's files count as deleted. The same holds for a moved root on a
  *    system without aliases.
+ * 3. The content may be exchanged between that check and the call. So changes within `backend` and `snap` go through
+ *    their own aliases. A name directly in a root has no such way: its change is checked again, and taken back.
  *
  * The member's own renames and removals pass through here, and update the holds.
  */
@@ -56,8 +65,8 @@ export class HeldDisk implements Disk {
   readonly #walDirectory: string;
   #segment: string | undefined;
   readonly #holds = new Map<string, Hold>();
-  /** Roots that the member itself has set aside. A call that is under way may still use their aliases. */
-  readonly #formerRoots: Hold[] = [];
+  /** Directories that the member itself has set aside. A call that is under way may still use their aliases. */
+  readonly #formerHolds: Hold[] = [];
   #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
   #isChecking = false;
   #hasWarned = false;
@@ -95,7 +104,7 @@ export class HeldDisk implements Disk {
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#runningCalls > 0) return;
-    const holds = [...this.#holds.values(), ...this.#formerRoots];
+    const holds = [...this.#holds.values(), ...this.#formerHolds.splice(0)];
     this.#holds.clear();
     this.#released ??= Promise.all(holds.map((hold) => hold.release()));
     await this.#released;
@@ -110,16 +119,25 @@ export class HeldDisk implements Disk {
 
   /** LevelDB gets an alias too, because its threads must not write into a directory that has replaced its own. */
   pin(directory: string): Promise<PinnedDirectory> {
-    return this.#call('write', directory, async (located) => {
-      if (!this.#pins) return { path: directory, release: async () => {} };
-      const hold = await this.#dependencies.takeHold(located);
-      return { path: hold?.alias ?? located, release: async () => await hold?.release() };
+    return this.#call('read', directory, async (located) => {
+      const hold = this.#pins ? await this.#dependencies.takeHold(located) : undefined;
+      const release = async (): Promise<void> => await hold?.release();
+      await this.#confirm(directory, release);
+      return { path: this.#pins ? (hold?.alias ?? located) : directory, release };
     });
   }
 
   open(path: string, mode: OpenMode, options?: OpenOptions): Promise<DiskFile> {
     return this.#call(mode === 'read' ? 'read' : 'write', path, async (located) => {
       const file = await this.#disk.open(located, mode, options);
+      if (mode === 'read') return file;
+      await this.#confirm(path, async () => {
+        try {
+          if (mode === 'create' && (await file.isAt?.(located))) await this.#disk.remove(located);
+        } finally {
+          await file.close();
+        }
+      });
       if (mode === 'write') await this.#holdIfSegment(resolve(path));
       return file;
     });
@@ -169,14 +187,23 @@ export class HeldDisk implements Disk {
       const isNew = this.#directories.includes(absolute) && !(await this.#disk.exists(located));
       if (isNew) await this.#releaseWithin(absolute);
       await this.#disk.makeDirectory(located);
-      if (this.#directories.includes(absolute)) await this.#hold(absolute);
+      if (this.#directories.includes(absolute)) return await this.#hold(absolute);
+      await this.#confirm(path, async () => {
+        if ((await this.#disk.readDirectory(located)).length === 0)
+          await this.#disk.removeTree(located);
+      });
     });
   }
 
   async rename(from: string, to: string): Promise<void> {
     await this.#call('name', from, (source) =>
       this.#locating('name', to, async (target) => {
-        await this.#changingNames([from, to], () => this.#disk.rename(source, target));
+        await this.#changingNames([from, to], async () => {
+          await this.#disk.rename(source, target);
+          // A copy lacks the other sources, which are temporary. No rename back can replace a store.
+          if (this.#landmarkDirectories.includes(resolve(from)))
+            await this.#confirm(from, () => this.#disk.rename(target, source));
+        });
         await this.#holdIfSegment(resolve(to));
       }),
     );
@@ -184,13 +211,17 @@ export class HeldDisk implements Disk {
 
   link(from: string, to: string): Promise<void> {
     return this.#call('name', to, (target) =>
-      this.#locating('read', from, (source) => this.#disk.link(source, target)),
+      this.#locating('name', from, (source) => this.#disk.link(source, target)),
     );
   }
 
   remove(path: string): Promise<void> {
     return this.#call('name', path, (located) =>
-      this.#changingNames([path], () => this.#disk.remove(located)),
+      this.#changingNames([path], () =>
+        this.#isSegment(resolve(path))
+          ? this.#removeSegment(path, located)
+          : this.#disk.remove(located),
+      ),
     );
   }
 
@@ -206,8 +237,7 @@ export class HeldDisk implements Disk {
   }
 
   async #call<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
-    const absolute = resolve(path);
-    const isOwn = this.#roots.some((root) => isWithin(absolute, root));
+    const isOwn = this.#isOwn(path);
     if (isOwn && this.#isClosed) throw new FilesGoneError(`the member of ${path} has stopped`);
     this.#runningCalls++;
     try {
@@ -217,7 +247,40 @@ export class HeldDisk implements Disk {
     } finally {
       this.#runningCalls--;
       if (this.#isClosed) await this.close();
+      else if (this.#runningCalls === 0)
+        for (const hold of this.#formerHolds.splice(0)) await hold.release();
     }
+  }
+
+  #isOwn(path: string): boolean {
+    const absolute = resolve(path);
+    return this.#roots.some((root) => isWithin(absolute, root));
+  }
+
+  /** Call it after a change of `path`. If the member's files are gone by now, it takes the change back and rejects. */
+  async #confirm(path: string, takeBack: () => Promise<void>): Promise<void> {
+    if (!this.#isOwn(path)) return;
+    // A check that is under way may have looked before the change.
+    await this.#lastCheck?.loss;
+    const lost = await this.#check('write');
+    if (lost === undefined) return;
+    // It fails if the change has gone away with the member's files.
+    await takeBack().catch(() => {});
+    throw goneError(lost);
+  }
+
+  /** A copy has segments of the same names, and only a rename can be taken back. A start removes what a crash leaves. */
+  async #removeSegment(path: string, located: string): Promise<void> {
+    const aside = `${located}.tmp`;
+    try {
+      await this.#disk.rename(located, aside);
+    } catch (error) {
+      if (hasCode(error, 'ENOENT')) throw error;
+      // A full disk may refuse the rename, and needs the removal most.
+      return await this.#disk.remove(located);
+    }
+    await this.#confirm(path, () => this.#disk.rename(aside, located));
+    await this.#disk.remove(aside);
   }
 
   async #locating<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
@@ -229,12 +292,13 @@ export class HeldDisk implements Disk {
     }
   }
 
-  /** The path through the deepest root that has an alias. */
+  /** The path through the deepest directory that has an alias. Reads go through a root, to find a store missing. */
   #locate(path: string, use: Use): string | undefined {
-    for (const root of this.#roots) {
-      const alias = this.#holds.get(root)?.alias;
-      if (alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, root)) continue;
-      return alias + path.slice(root === sep ? 0 : root.length);
+    const isChange = use === 'write' || use === 'name';
+    for (const held of isChange ? this.#directories.toReversed() : this.#roots) {
+      const alias = this.#holds.get(held)?.alias;
+      if (alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held)) continue;
+      return alias + path.slice(held === sep ? 0 : held.length);
     }
     return undefined;
   }
@@ -290,9 +354,13 @@ export class HeldDisk implements Disk {
     }
   }
 
+  #isSegment(path: string): boolean {
+    return dirname(path) === this.#walDirectory && path.endsWith('.wal');
+  }
+
   /** The WAL opens only its newest segment for writing, and names a new one by a rename. */
   async #holdIfSegment(path: string): Promise<void> {
-    if (dirname(path) !== this.#walDirectory || !path.endsWith('.wal')) return;
+    if (!this.#isSegment(path)) return;
     const former = this.#segment;
     this.#segment = path;
     if (former !== undefined && former !== path) await this.#releaseWithin(former);
@@ -310,8 +378,8 @@ export class HeldDisk implements Disk {
   async #releaseWithin(directory: string): Promise<void> {
     const released = [...this.#holds].filter(([path]) => isWithin(path, directory));
     for (const [path] of released) this.#holds.delete(path);
-    for (const [path, hold] of released) {
-      if (this.#roots.includes(path)) this.#formerRoots.push(hold);
+    for (const [, hold] of released) {
+      if (hold.alias !== undefined) this.#formerHolds.push(hold);
       else await hold.release();
     }
   }
