@@ -49,7 +49,8 @@ class FilesGoneError extends Error {
  *    or `snap` is another directory. Then the member's files count as deleted. The same holds for a moved root on a
  *    system without aliases.
  * 3. The content may be exchanged between that check and the call. So changes within `backend` and `snap` go through
- *    their own aliases. A name directly in a root has no such way: its change is checked again, and taken back.
+ *    their own aliases. Names directly in a root have no such way: a new one, a purged segment and a store that is set
+ *    aside are checked again, and taken back. The removal of a mark or a leftover there cannot be.
  *
  * The member's own renames and removals pass through here, and update the holds.
  */
@@ -67,6 +68,8 @@ export class HeldDisk implements Disk {
   readonly #holds = new Map<string, Hold>();
   /** Directories that the member itself has set aside. A call that is under way may still use their aliases. */
   readonly #formerHolds: Hold[] = [];
+  /** Those whose name led nowhere at the last check. */
+  readonly #missing = new WeakSet<Hold>();
   #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
   #isChecking = false;
   #hasWarned = false;
@@ -128,19 +131,21 @@ export class HeldDisk implements Disk {
   }
 
   open(path: string, mode: OpenMode, options?: OpenOptions): Promise<DiskFile> {
-    return this.#call(mode === 'read' ? 'read' : 'write', path, async (located) => {
-      const file = await this.#disk.open(located, mode, options);
-      if (mode === 'read') return file;
-      await this.#confirm(path, async () => {
-        try {
-          if (mode === 'create' && (await file.isAt?.(located))) await this.#disk.remove(located);
-        } finally {
-          await file.close();
-        }
-      });
-      if (mode === 'write') await this.#holdIfSegment(resolve(path));
-      return file;
-    });
+    if (mode === 'read')
+      return this.#call('read', path, (located) => this.#disk.open(located, mode, options));
+    return this.#call('write', path, (located) =>
+      this.#holdingSegment(path, located, async () => {
+        const file = await this.#disk.open(located, mode, options);
+        await this.#confirm(path, async () => {
+          try {
+            if (mode === 'create' && (await file.isAt?.(located))) await this.#disk.remove(located);
+          } finally {
+            await file.close();
+          }
+        });
+        return file;
+      }),
+    );
   }
 
   exists(path: string): Promise<boolean> {
@@ -196,16 +201,18 @@ export class HeldDisk implements Disk {
   }
 
   async rename(from: string, to: string): Promise<void> {
+    const move = async (source: string, target: string): Promise<void> => {
+      await this.#disk.rename(source, target);
+      // Other sources are temporary, so a copy lacks them. The way back cannot replace a directory with content.
+      if (this.#landmarkDirectories.includes(resolve(from)))
+        await this.#confirm(from, () => this.#disk.rename(target, source));
+    };
     await this.#call('name', from, (source) =>
-      this.#locating('name', to, async (target) => {
-        await this.#changingNames([from, to], async () => {
-          await this.#disk.rename(source, target);
-          // A copy lacks the other sources, which are temporary. No rename back can replace a store.
-          if (this.#landmarkDirectories.includes(resolve(from)))
-            await this.#confirm(from, () => this.#disk.rename(target, source));
-        });
-        await this.#holdIfSegment(resolve(to));
-      }),
+      this.#locating('name', to, (target) =>
+        this.#holdingSegment(to, source, () =>
+          this.#changingNames([from, to], () => move(source, target)),
+        ),
+      ),
     );
   }
 
@@ -269,7 +276,7 @@ export class HeldDisk implements Disk {
     throw goneError(lost);
   }
 
-  /** A copy has segments of the same names, and only a rename can be taken back. A start removes what a crash leaves. */
+  /** A copy has segments of the same names, and only a rename can be taken back. Opening the WAL removes what a crash leaves. */
   async #removeSegment(path: string, located: string): Promise<void> {
     const aside = `${located}.tmp`;
     try {
@@ -279,8 +286,12 @@ export class HeldDisk implements Disk {
       // A full disk may refuse the rename, and needs the removal most.
       return await this.#disk.remove(located);
     }
-    await this.#confirm(path, () => this.#disk.rename(aside, located));
-    await this.#disk.remove(aside);
+    const putBack = (): Promise<void> => this.#disk.rename(aside, located).catch(() => {});
+    await this.#confirm(path, putBack);
+    await this.#disk.remove(aside).catch(async (error: unknown) => {
+      await putBack();
+      throw error;
+    });
   }
 
   async #locating<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
@@ -296,9 +307,12 @@ export class HeldDisk implements Disk {
   #locate(path: string, use: Use): string | undefined {
     const isChange = use === 'write' || use === 'name';
     for (const held of isChange ? this.#directories.toReversed() : this.#roots) {
-      const alias = this.#holds.get(held)?.alias;
-      if (alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held)) continue;
-      return alias + path.slice(held === sep ? 0 : held.length);
+      const hold = this.#holds.get(held);
+      if (hold?.alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held))
+        continue;
+      // A store that was moved away looks damaged to reads, and must not be marked so.
+      if (this.#missing.has(hold) && !this.#roots.includes(held)) throw goneError(held);
+      return hold.alias + path.slice(held === sep ? 0 : held.length);
     }
     return undefined;
   }
@@ -322,6 +336,8 @@ export class HeldDisk implements Disk {
   async #lossOf(path: string, hold: Hold): Promise<string | undefined> {
     const isRoot = this.#roots.includes(path);
     const found = await hold.compare(isRoot ? path : (this.#locate(path, 'name') ?? path));
+    if (found === 'missing') this.#missing.add(hold);
+    else this.#missing.delete(hold);
     // The member itself may have changed the name meanwhile.
     if (found === 'same' || this.#holds.get(path) !== hold) return undefined;
     // A missing store is damage, which the member repairs.
@@ -358,19 +374,32 @@ export class HeldDisk implements Disk {
     return dirname(path) === this.#walDirectory && path.endsWith('.wal');
   }
 
-  /** The WAL opens only its newest segment for writing, and names a new one by a rename. */
-  async #holdIfSegment(path: string): Promise<void> {
-    if (!this.#isSegment(path)) return;
+  /**
+   * The WAL opens only its newest segment for writing, and names a new one by a rename. Its file is held before
+   * that `change`, at `source`: afterwards the name may already lead into a copy.
+   */
+  async #holdingSegment<T>(name: string, source: string, change: () => Promise<T>): Promise<T> {
+    const path = resolve(name);
+    if (!this.#isSegment(path)) return await change();
+    const hold = await this.#dependencies.takeHold(source);
+    const result = await change().catch(async (error: unknown) => {
+      await hold?.release();
+      throw error;
+    });
     const former = this.#segment;
     this.#segment = path;
+    await this.#keep(path, hold);
     if (former !== undefined && former !== path) await this.#releaseWithin(former);
     await this.#hold(this.#walDirectory);
-    await this.#hold(path);
+    return result;
   }
 
   async #hold(path: string): Promise<void> {
     if (this.#holds.has(path)) return;
-    const hold = await this.#dependencies.takeHold(this.#locate(path, 'name') ?? path);
+    await this.#keep(path, await this.#dependencies.takeHold(this.#locate(path, 'name') ?? path));
+  }
+
+  async #keep(path: string, hold: Hold | undefined): Promise<void> {
     if (this.#holds.has(path)) await hold?.release();
     else if (hold !== undefined) this.#holds.set(path, hold);
   }

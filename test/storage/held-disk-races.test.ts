@@ -12,8 +12,11 @@ import { recordingLogger } from '../peer/support/test-member.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { needsLinux } from '../support/platforms.js';
+import { waitUntil } from '../support/wait.js';
 
 const ALIASES = needsLinux('paths through /proc/self/fd');
+const GONE = { code: 'ENOENT' };
+const openDescriptors = (): number => fs.readdirSync('/proc/self/fd').length;
 const segment = (number: number): string => `wal/000000000000000${number}-0000000000000000.wal`;
 const FILES = [
   segment(0),
@@ -25,8 +28,8 @@ const FILES = [
   'data/member/backend/metadata/CURRENT',
 ];
 
-function fill(root: string, text: string): void {
-  for (const name of FILES) {
+function fill(root: string, text: string, names = FILES): void {
+  for (const name of names) {
     fs.mkdirSync(dirname(join(root, name)), { recursive: true });
     fs.writeFileSync(join(root, name), text);
   }
@@ -45,7 +48,7 @@ const contentOf = (root: string): string[] =>
 async function setUp(t: TestContext, system: Disk = nodeDisk) {
   const live = temporaryDirectory(t);
   const at = (name: string): string => join(live, name);
-  const hooks = { step: (): unknown => undefined };
+  const hooks = { step: (): unknown => undefined, looked: (): unknown => undefined };
   const stepped =
     <Args extends unknown[], Result>(call: (...args: Args) => Promise<Result>) =>
     async (...args: Args): Promise<Result> => {
@@ -55,30 +58,35 @@ async function setUp(t: TestContext, system: Disk = nodeDisk) {
   const { open, exists, makeDirectory, readDirectory, rename, link, remove, removeTree } = system;
   const calls = { open, exists, makeDirectory, readDirectory, rename, link, remove, removeTree };
   const steps = Object.entries(calls).map(([name, call]) => [name, stepped(call as never)]);
-  const takeHold: TakeHold = stepped(holdsOf(process.platform));
+  const takeHold: TakeHold = stepped(async (path) => {
+    const hold = await holdsOf(process.platform)(path);
+    return hold && { ...hold, compare: (name) => hold.compare(name).finally(() => hooks.looked()) };
+  });
+  const clock = new ManualClock();
   fill(live, 'own');
   const disk = await HeldDisk.open(
     { dataDir: at('data'), walDir: at('wal') },
     {
       disk: { ...system, ...Object.fromEntries(steps) },
       takeHold,
-      clock: new ManualClock(),
+      clock,
       logger: recordingLogger([]),
     },
   );
   t.after(() => disk.close());
   await (await disk.open(at(segment(1)), 'write')).close();
-  return { live, at, disk, hooks, ...layoutOf(at('data'), at('wal')) };
+  return { live, at, disk, hooks, clock, ...layoutOf(at('data'), at('wal')) };
 }
 
 type Member = Awaited<ReturnType<typeof setUp>>;
+type Change = (member: Member) => Promise<unknown>;
 
 async function write(disk: Disk, path: string, mode: 'write' | 'create'): Promise<void> {
   const file = await disk.open(path, mode, { writesThrough: true });
   await writeBlocks(file, [Buffer.from('late')]).finally(() => file.close());
 }
 
-const CHANGES: Record<string, (member: Member) => Promise<unknown>> = {
+const CHANGES = {
   'writing the timeline file': ({ disk, timelineFile }) => writeSmallFile(disk, timelineFile, 'x'),
   async 'beginning a segment'({ disk, at }) {
     await write(disk, at('wal/0.tmp'), 'create');
@@ -106,50 +114,137 @@ const CHANGES: Record<string, (member: Member) => Promise<unknown>> = {
     disk.link(join(backendPath, '000005.ldb'), join(snapDirectory, '000005.ldb')),
   'renaming a snapshot': ({ disk, snapDirectory }) =>
     disk.rename(join(snapDirectory, 'db'), join(snapDirectory, 'db.etcd')),
-};
+} satisfies Record<string, Change>;
 
-const CLEARINGS: Record<string, (path: string, old: string) => void> = {
+type Clear = (path: string, old: string) => void;
+const CLEARINGS: Record<string, Clear> = {
   moved: (path, old) => fs.renameSync(path, old),
   deleted: (path) => fs.rmSync(path, { recursive: true }),
 };
 
+/** Runs a change once for each of its steps, with the exchange at that step, and once without. */
+async function atEveryStep(
+  t: TestContext,
+  change: Change,
+  exchange: (member: Member, old: string) => void,
+): Promise<void> {
+  for (let pausedStep = 1; ; pausedStep++) {
+    const descriptors = openDescriptors();
+    const member = await setUp(t);
+    const old = temporaryDirectory(t);
+    let steps = 0;
+    let copy: string[] | undefined;
+    member.hooks.step = () => {
+      if (++steps !== pausedStep) return;
+      exchange(member, old);
+      copy = contentOf(member.live);
+    };
+    const failure = await change(member).then(
+      () => undefined,
+      (error) => error,
+    );
+    member.hooks.step = () => {};
+    const replaced = await member.disk.findReplaced();
+    await member.disk.close();
+    const step = `step ${pausedStep}`;
+    assert.equal(openDescriptors(), descriptors, step);
+    if (copy === undefined)
+      return assert.deepEqual([failure, replaced, steps > 0], [undefined, undefined, true]);
+    if (failure) assert.equal(failure.code, 'ENOENT', failure.stack);
+    assert.notEqual(replaced, undefined, step);
+    assert.deepEqual(contentOf(member.live), copy, step);
+    assert.ok(!contentOf(old).some((line) => line.endsWith(' copy')), step);
+  }
+}
+
+function clearAll(directories: string[], old: string, clear = fs.renameSync as Clear): void {
+  for (const directory of directories)
+    for (const entry of fs.readdirSync(directory)) clear(join(directory, entry), join(old, entry));
+}
+
+function exchangeAll(member: Member, old: string, clear?: Clear): void {
+  clearAll([member.walDirectory, member.memberDirectory], old, clear);
+  fill(member.live, 'copy');
+}
+
 for (const [name, change] of Object.entries(CHANGES)) {
   for (const [how, clear] of Object.entries(CLEARINGS)) {
-    test(
-      `content that is ${how} at any step of ${name} leaves the copy whole`,
-      ALIASES,
-      async (t) => {
-        const copy = temporaryDirectory(t);
-        fill(copy, 'copy');
-        for (let pausedStep = 1; ; pausedStep++) {
-          const member = await setUp(t);
-          const old = temporaryDirectory(t);
-          let steps = 0;
-          member.hooks.step = () => {
-            if (++steps !== pausedStep) return;
-            for (const directory of [member.walDirectory, member.memberDirectory]) {
-              for (const entry of fs.readdirSync(directory))
-                clear(join(directory, entry), join(old, entry));
-            }
-            fill(member.live, 'copy');
-          };
-          const failure = await change(member).then(
-            () => undefined,
-            (error) => error,
-          );
-          if (steps < pausedStep) {
-            assert.ifError(failure);
-            assert.ok(steps > 0);
-            return;
-          }
-          if (failure) assert.equal(failure.code, 'ENOENT', failure.stack);
-          assert.deepEqual(contentOf(member.live), contentOf(copy), `step ${pausedStep}`);
-          assert.ok(!contentOf(old).some((line) => line.endsWith(' copy')), `step ${pausedStep}`);
-        }
-      },
+    test(`content that is ${how} at any step of ${name} leaves the copy whole`, ALIASES, (t) =>
+      atEveryStep(t, change, (member, old) => exchangeAll(member, old, clear)),
     );
   }
 }
+
+for (const name of ['beginning a segment', 'opening a segment', 'purging a segment'] as const) {
+  test(`a WAL that alone is exchanged at any step of ${name} is left whole`, ALIASES, (t) =>
+    atEveryStep(t, CHANGES[name], (member, old) => {
+      clearAll([member.walDirectory], old);
+      fill(member.live, 'copy', [segment(0), segment(1), segment(2)]);
+    }),
+  );
+}
+
+test("the copy's directory is not taken for the one just created", ALIASES, (t) =>
+  atEveryStep(t, CHANGES['creating a directory'], (member, old) => {
+    exchangeAll(member, old);
+    fill(member.live, 'copy', ['data/member/scratch/db']);
+  }),
+);
+
+test("the copy's file is not taken for the one just created", ALIASES, async (t) => {
+  const member = await setUp(t);
+  member.hooks.step = () => {
+    if (!fs.existsSync(member.sizeFile)) return;
+    member.hooks.step = () => {};
+    exchangeAll(member, temporaryDirectory(t));
+    fs.writeFileSync(member.sizeFile, 'copy');
+  };
+  await assert.rejects(member.disk.open(member.sizeFile, 'create'), GONE);
+  assert.equal(fs.readFileSync(member.sizeFile, 'utf8'), 'copy');
+});
+
+test('a check that has looked before the exchange confirms no change', ALIASES, async (t) => {
+  const member = await setUp(t);
+  const { disk, hooks, clock } = member;
+  const held: (() => void)[] = [];
+  let other: Promise<unknown> | undefined;
+  hooks.step = async () => {
+    hooks.step = () => {};
+    hooks.looked = () => new Promise<void>((resolve) => held.push(resolve));
+    clock.advance(1000);
+    other = disk.exists(member.sizeFile);
+    await waitUntil('a look at the three roots and the three landmarks', () => held.length === 6);
+    hooks.looked = () => {};
+    exchangeAll(member, temporaryDirectory(t));
+    // The other call's check ends only after the file has been created in the copy.
+    hooks.step = () => {
+      for (const resolve of held) setImmediate(resolve);
+    };
+  };
+  await assert.rejects(disk.open(member.sizeFile, 'create'), GONE);
+  await other;
+  assert.equal(fs.existsSync(member.sizeFile), false);
+});
+
+test('a store that has been moved away is not changed', ALIASES, async (t) => {
+  const { disk, backendPath } = await setUp(t);
+  const kept = join(temporaryDirectory(t), 'kept');
+  fs.renameSync(backendPath, kept);
+  const content = contentOf(kept);
+  await assert.rejects(disk.open(join(backendPath, 'DAMAGED'), 'create'), GONE);
+  await disk.removeTree(join(backendPath, 'STARTS'));
+  assert.deepEqual(contentOf(kept), content);
+  fs.renameSync(kept, backendPath);
+  await disk.remove(join(backendPath, 'STARTS'));
+});
+
+test('a segment whose removal fails keeps its name, for the next purge', async (t) => {
+  const remove = () => Promise.reject(Object.assign(new Error('I/O error'), { code: 'EIO' }));
+  const { disk, at, live } = await setUp(t, { ...nodeDisk, remove });
+  const content = contentOf(live);
+  await assert.rejects(disk.remove(at(segment(0))), { code: 'EIO' });
+  assert.deepEqual(contentOf(live), content);
+});
 
 test('a purged segment leaves nothing behind, also on a disk too full for a rename', async (t) => {
   const rename = () => Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' }));
@@ -163,7 +258,7 @@ test('a purged segment leaves nothing behind, also on a disk too full for a rena
 
 test('a call under way keeps its way into a store that is set aside', ALIASES, async (t) => {
   const { disk, hooks, backendPath, damagedBackend } = await setUp(t);
-  const descriptors = fs.readdirSync('/proc/self/fd').length;
+  const descriptors = openDescriptors();
   hooks.step = async () => {
     hooks.step = () => {};
     await disk.rename(backendPath, damagedBackend);
@@ -171,5 +266,5 @@ test('a call under way keeps its way into a store that is set aside', ALIASES, a
   };
   await disk.remove(join(backendPath, 'STARTS'));
   assert.deepEqual(fs.readdirSync(damagedBackend).sort(), ['000005.ldb', 'metadata']);
-  assert.equal(fs.readdirSync('/proc/self/fd').length, descriptors);
+  assert.equal(openDescriptors(), descriptors);
 });
