@@ -88,7 +88,7 @@ export class HeldDisk implements Disk {
     this.#disk = dependencies.disk;
     this.keepsOpenFiles = this.#disk.keepsOpenFiles === true;
     if (this.#disk.pipes !== undefined) this.pipes = this.#disk.pipes;
-    this.#roots = [...roots].sort((one, other) => other.length - one.length);
+    this.#roots = [...roots].sort(deepestFirst);
     this.#landmarkDirectories = [layout.backendPath, layout.snapDirectory];
     this.#walDirectory = layout.walDirectory;
   }
@@ -203,7 +203,7 @@ export class HeldDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     const move = async (source: string, target: string): Promise<void> => {
       await this.#disk.rename(source, target);
-      // Other sources are temporary, so a copy lacks them. The way back cannot replace a directory with content.
+      // Other sources in a root are temporary, so a copy lacks them. The way back cannot replace a directory with content.
       if (this.#landmarkDirectories.includes(resolve(from)))
         await this.#confirm(from, () => this.#disk.rename(target, source));
     };
@@ -306,7 +306,7 @@ export class HeldDisk implements Disk {
   /** The path through the deepest directory that has an alias. Reads go through a root, to find a store missing. */
   #locate(path: string, use: Use): string | undefined {
     const isChange = use === 'write' || use === 'name';
-    for (const held of isChange ? this.#directories.toReversed() : this.#roots) {
+    for (const held of isChange ? this.#directories.toSorted(deepestFirst) : this.#roots) {
       const hold = this.#holds.get(held);
       if (hold?.alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held))
         continue;
@@ -413,6 +413,8 @@ export class HeldDisk implements Disk {
     }
   }
 }
+
+const deepestFirst = (one: string, other: string): number => other.length - one.length;
 
 const isWithin = (path: string, directory: string): boolean =>
   path === directory || path.startsWith(directory.endsWith(sep) ? directory : directory + sep);

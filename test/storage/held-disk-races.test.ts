@@ -238,6 +238,40 @@ test('a store that has been moved away is not changed', ALIASES, async (t) => {
   await disk.remove(join(backendPath, 'STARTS'));
 });
 
+test('a WAL within `snap` is found again when that is put back', ALIASES, async (t) => {
+  const dataDir = temporaryDirectory(t);
+  const { snapDirectory } = layoutOf(dataDir);
+  fill(snapDirectory, 'own', [segment(0)]);
+  const disk = await HeldDisk.open(
+    { dataDir, walDir: join(snapDirectory, 'wal') },
+    {
+      disk: nodeDisk,
+      takeHold: holdsOf(process.platform),
+      clock: new ManualClock(),
+      logger: recordingLogger([]),
+    },
+  );
+  t.after(() => disk.close());
+  await write(disk, join(snapDirectory, segment(0)), 'write');
+  fs.renameSync(snapDirectory, `${snapDirectory}.moved`);
+  for (let count = 0; count < 2; count++) await disk.findReplaced();
+  fs.renameSync(`${snapDirectory}.moved`, snapDirectory);
+  assert.equal(await disk.findReplaced(), undefined);
+});
+
+test('a purge that misses its segment does not try again in the copy', ALIASES, async (t) => {
+  const { disk, hooks, at, live, walDirectory } = await setUp(t);
+  hooks.step = () => {
+    clearAll([walDirectory], temporaryDirectory(t));
+    hooks.step = () => {
+      hooks.step = () => {};
+      fill(live, 'copy', [segment(0)]);
+    };
+  };
+  await assert.rejects(disk.remove(at(segment(0))), GONE);
+  assert.equal(fs.readFileSync(at(segment(0)), 'utf8'), 'copy');
+});
+
 test('a segment whose removal fails keeps its name, for the next purge', async (t) => {
   const remove = () => Promise.reject(Object.assign(new Error('I/O error'), { code: 'EIO' }));
   const { disk, at, live } = await setUp(t, { ...nodeDisk, remove });
