@@ -63,6 +63,18 @@ describe('The events of a stream', () => {
     assert.deepEqual(lines(), ['0 at 7: d']);
   });
 
+  it('go to the right watcher, even if two ids round to the same number', async () => {
+    const { outbox, add, lines } = createStream();
+    const ids = [2n ** 53n, 2n ** 63n - 2n, -(2n ** 53n)].flatMap((id) => [id - 1n, id, id + 1n]);
+    for (const id of ids) add(id, 5, eventOf(`${id}`));
+    outbox.forget(2n ** 53n);
+    await microtasks();
+    assert.deepEqual(
+      lines(),
+      ids.filter((id) => id !== 2n ** 53n).map((id) => `${id} at 5: ${id}`),
+    );
+  });
+
   it('are sent before whatever else the stream has to say, when it asks for that', async () => {
     const { outbox, add, lines } = createStream();
     add(1n, 5, eventOf('a'));

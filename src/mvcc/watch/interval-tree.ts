@@ -41,7 +41,8 @@ function collectBelow<T>(node: Link<T>, key: string, found: T[]): void {
   if (node === undefined || !endsAfter(node.maxEnd, key)) return;
   collectBelow(node.left, key, found);
   if (node.start > key) return;
-  if (endsAfter(node.end, key)) for (const value of node.values) found.push(value);
+  // V8 may fail to inline `push` here, which costs 4 % of the delivery of an event (`watch-1000` in bench/).
+  if (endsAfter(node.end, key)) for (const value of node.values) found[found.length] = value;
   collectBelow(node.right, key, found);
 }
 
