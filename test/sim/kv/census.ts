@@ -27,8 +27,8 @@ export class Census {
 
   scrape(server: KvorumServer): void {
     const { store, backend, options } = server;
-    // The metrics count the keys of an entry that is under way.
-    if (!store.isReadable || backend.isBusy) return;
+    // The metrics count the keys of an entry that is under way, or that a stop has abandoned.
+    if (!store.isReadable || backend.isBusy || server.scope.isClosed) return;
     const values = new Map<string, number | undefined>();
     for (const family of storeFamilies(server)) {
       if (family.type === 'histogram' || !family.name.startsWith(METRICS)) continue;
