@@ -8,11 +8,13 @@ import {
 import { LEAVES_FREE_BYTES } from '../../../src/storage/space-budget.js';
 import { SimClient } from '../client.js';
 import { type Fault, startLater } from '../fault.js';
+import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
 import { loseRecordsOf } from '../store-changes.js';
 import { WAY_MS } from '../stream.js';
 import { LASTING_KEY } from './keys.js';
 
+const CANCEL_AGAIN_MS = 1000;
 const LONGEST_ENTRY_WAIT_MS = 1000;
 const LONGEST_WAIT_MS = 3000;
 const PLENTY_OF_WORK = 100;
@@ -114,18 +116,24 @@ export const KV_FAULTS = {
   'a downgrade begins, and is cancelled': {
     weight: 0,
     async strike(machine, simulation, dice) {
-      const ask = (action: Action): void => {
-        new SimClient(machine, simulation.scheduler)
-          .call(Maintenance.methods.downgrade, { action, version: '3.6' })
-          .catch(() => {});
+      const { machines, scheduler } = simulation;
+      const ask = (at: SimMachine, action: Action): Promise<unknown> =>
+        new SimClient(at, scheduler).call(Maintenance.methods.downgrade, {
+          action,
+          version: '3.6',
+        });
+      // As in etcd, no member can join until a cancellation has succeeded.
+      const cancel = (at: SimMachine): void => {
+        const next = machines[(machines.indexOf(at) + 1) % machines.length] ?? at;
+        ask(at, Action.CANCEL).catch(() => scheduler.after(CANCEL_AGAIN_MS, () => cancel(next)));
       };
       // A new cluster has no version yet.
       await simulation.asSoonAs(() => machine.server?.cluster.version === '3.7.0', LONGEST_WAIT_MS);
       if (simulation.areFaultsOver) return;
-      ask(Action.ENABLE);
+      ask(machine, Action.ENABLE).catch(() => {});
       await simulation.asSoonAs(() => machine.server?.cluster.version === '3.6.0', LONGEST_WAIT_MS);
-      await simulation.scheduler.sleep(SETTLE_MS + dice.exponential(simulation.scenario.faultMs));
-      ask(Action.CANCEL);
+      await scheduler.sleep(SETTLE_MS + dice.exponential(simulation.scenario.faultMs));
+      cancel(machine);
     },
   },
 } satisfies Readonly<Record<string, Fault>>;
