@@ -136,8 +136,6 @@ export class HeldDisk implements Disk {
     return this.#call('write', path, (located) =>
       this.#holdingSegment(path, located, async () => {
         const file = await this.#disk.open(located, mode, options);
-        // Such a path cannot lead into a copy. Checking it again would cost 1 % of the rate of puts.
-        if (this.#leadsThroughLandmark(located)) return file;
         await this.#confirm(path, async () => {
           try {
             if (mode === 'create' && (await file.isAt?.(located))) await this.#disk.remove(located);
@@ -266,19 +264,16 @@ export class HeldDisk implements Disk {
     return this.#roots.some((root) => isWithin(absolute, root));
   }
 
-  #leadsThroughLandmark(located: string): boolean {
-    return this.#landmarkDirectories.some((directory) => {
-      const alias = this.#holds.get(directory)?.alias;
-      return alias !== undefined && isWithin(located, alias);
-    });
-  }
-
   /** Call it after a change of `path`. If the member's files are gone by now, it takes the change back and rejects. */
   async #confirm(path: string, takeBack: () => Promise<void>): Promise<void> {
     if (!this.#isOwn(path)) return;
     // A check that is under way may have looked before the change.
     await this.#lastCheck?.loss;
-    const lost = await this.#check('write');
+    // A root with an alias is compared only for the warning. Half as many calls of `stat` give 1 % more puts.
+    const landmarks = [...this.#holds].filter(
+      ([held, { alias }]) => alias === undefined || !this.#roots.includes(held),
+    );
+    const lost = await this.#check('write', landmarks);
     if (lost === undefined) return;
     // It fails if the change has gone away with the member's files.
     await takeBack().catch(() => {});
@@ -327,13 +322,13 @@ export class HeldDisk implements Disk {
   }
 
   /** Resolves to a path that shows that the member's files are gone. Simultaneous calls share one check. */
-  #check(use: Use): Promise<string | undefined> {
+  #check(use: Use, holds = [...this.#holds]): Promise<string | undefined> {
     const atMs = this.#dependencies.clock.nowMs();
     const last = this.#lastCheck;
     if (last && (this.#isChecking || (use === 'read' && atMs - last.atMs < READ_CHECK_MS)))
       return last.loss;
     this.#isChecking = true;
-    const checks = [...this.#holds].map(([path, hold]) => this.#lossOf(path, hold));
+    const checks = holds.map(([path, hold]) => this.#lossOf(path, hold));
     const loss = Promise.all(checks).then((paths) => {
       this.#isChecking = false;
       return paths.find((path) => path !== undefined);

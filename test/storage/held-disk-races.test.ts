@@ -167,6 +167,20 @@ function exchangeAll(member: Member, old: string, clear?: Clear): void {
   fill(member.live, 'copy');
 }
 
+test(
+  'a file of the store is not written if the files of directories that stay are exchanged',
+  ALIASES,
+  (t) =>
+    atEveryStep(
+      t,
+      ({ disk, backendPath }) => write(disk, join(backendPath, 'STARTS'), 'write'),
+      ({ live, at }) => {
+        for (const name of FILES) fs.rmSync(at(name));
+        fill(live, 'copy');
+      },
+    ),
+);
+
 for (const [name, change] of Object.entries(CHANGES)) {
   for (const [how, clear] of Object.entries(CLEARINGS)) {
     test(`content that is ${how} at any step of ${name} leaves the copy whole`, ALIASES, (t) =>
