@@ -105,7 +105,7 @@ function handleLowerTerm(core: RaftCore, message: Message): void {
     // Without a response, two members with different terms could wait for each other forever.
     core.send({ type: MessageType.preVoteResponse, to: from, term: core.term, reject: true });
   } else if (type === MessageType.vote && !(core.mayCampaign && core.promotable)) {
-    // A member's own election usually spreads its term. This one holds none, so it must answer.
+    // A member's own election usually spreads its term. This member may not campaign, so it must answer.
     core.send({ type: MessageType.voteResponse, to: from, term: core.term, reject: true });
   } else if (type === MessageType.storageAppendResponse) {
     // A pending write of the new term may still overwrite these entries, so ignore them. A snapshot contains

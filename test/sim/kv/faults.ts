@@ -122,7 +122,7 @@ export const KV_FAULTS = {
           action,
           version: '3.6',
         });
-      // As in etcd, no member can join until a cancellation has succeeded.
+      // As in etcd, no member can join while a downgrade waits to lower the cluster's version.
       const cancel = (at: SimMachine): void => {
         const next = machines[(machines.indexOf(at) + 1) % machines.length] ?? at;
         ask(at, Action.CANCEL).catch(() => scheduler.after(CANCEL_AGAIN_MS, () => cancel(next)));
