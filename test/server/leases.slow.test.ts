@@ -51,6 +51,10 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
     term: 1,
     committedIndex: 5,
     appliedIndex: 5,
+    isEntryOpen: false,
+    /** Entries after `committedIndex` that a follower may have committed. */
+    announced: 0,
+    readers: [] as ((error: null) => void)[],
     leaderUrls: undefined as readonly string[] | undefined,
     readError: null as Error | null,
     confirmedAtMs: Number.NEGATIVE_INFINITY,
@@ -115,7 +119,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
           return state.committedIndex;
         },
         get visibleIndex() {
-          return state.committedIndex;
+          return state.committedIndex + state.announced;
         },
         get leader() {
           return state.leader;
@@ -124,6 +128,9 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
       backend: {
         get consistentIndex() {
           return state.appliedIndex;
+        },
+        get isEntryOpen() {
+          return state.isEntryOpen;
         },
       },
       cluster: {
@@ -137,7 +144,10 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
           },
       },
       reads: {
-        wait: () => assert.fail('nothing is announced'),
+        wait(callback) {
+          assert.ok(state.announced > 0, 'nothing is announced');
+          state.readers.push(callback);
+        },
         get confirmedAtMs() {
           if (state.isRead && state.readError === null) state.confirmedAtMs = clock.nowMs();
           return state.confirmedAtMs;
@@ -248,6 +258,34 @@ describe('Lease requests on the leader', () => {
     await settle();
     assert.deepEqual([renewal.outcome, time.outcome], ['60', '60']);
   });
+
+  for (const ending of ['an entry', 'a read']) {
+    it(`list no keys of an entry that is under way when ${ending} ends their waiting`, async () => {
+      const [leader, follower] = [createMember(), createMember()];
+      const { lessor, state, leases } = leader;
+      leader.lead();
+      connect(follower, leader);
+      lessor.grant(7n, 60);
+      for (const key of ['a', 'b', 'c']) lessor.attach(7n, key);
+      state.committedIndex = 6;
+      if (ending === 'a read') state.announced = 2;
+      const lists = [leader, follower].map(({ leases: { requests } }) =>
+        requests.timeToLive(7n, true).then((lease) => lease?.keys.join()),
+      );
+      await settle();
+      state.appliedIndex = 6;
+      leases.applied();
+      state.isEntryOpen = true;
+      lessor.detach(7n, 'a');
+      for (const reader of state.readers) reader(null);
+      await settle();
+      lessor.detach(7n, 'b');
+      Object.assign(state, { isEntryOpen: false, appliedIndex: 7 });
+      leases.applied();
+      const keys = ending === 'a read' ? 'c' : 'a,b,c';
+      assert.deepEqual(await Promise.all(lists), [keys, keys]);
+    });
+  }
 
   it('give up that waiting after a second', async () => {
     const { clock, leases, lead, state } = createMember();

@@ -10,12 +10,11 @@ export interface AppliedWaitDependencies {
   readonly scope: Scope;
   readonly driver: Pick<RaftDriver, 'visibleIndex' | 'committedIndex'>;
   readonly reads: Pick<LinearizableReads, 'wait'>;
-  /** Provides the index of the last applied entry. */
-  readonly backend: Pick<Backend, 'consistentIndex'>;
+  readonly backend: Pick<Backend, 'consistentIndex' | 'isEntryOpen'>;
 }
 
 interface Waiter {
-  readonly index: number;
+  index: number;
   readonly finish: (isApplied: boolean) => void;
 }
 
@@ -38,26 +37,30 @@ export class AppliedWait {
     return backend.consistentIndex >= driver.visibleIndex;
   }
 
-  /** Resolves to whether the entries were applied in time. */
-  wait(timeoutMs: number): Promise<boolean> {
-    if (this.isCaughtUp) return Promise.resolve(true);
-    if (this.#waiting.size >= MAX_WAITING || this.#dependencies.scope.isClosed)
-      return Promise.resolve(false);
-    return new Promise((resolve) => {
-      const waiter: Waiter = {
-        index: this.#dependencies.driver.visibleIndex,
-        finish: (isApplied) => {
-          cancel();
-          this.#waiting.delete(waiter);
-          resolve(isApplied);
-        },
-      };
-      const cancel = this.#dependencies.scope.setTimeout(() => waiter.finish(false), timeoutMs);
-      this.#waiting.add(waiter);
-      // What is only announced may never be committed. A read finds out whether a follower has it.
-      const { driver, reads } = this.#dependencies;
-      if (waiter.index > driver.committedIndex)
-        reads.wait((error) => waiter.finish(error === null));
+  /**
+   * Tells `done` whether the entries were applied in time. If so, no entry is open during that call. A promise would
+   * resolve too late: by then the next entry may have changed some of its keys.
+   */
+  wait(timeoutMs: number, done: (isApplied: boolean) => void): void {
+    const { scope, driver, reads, backend } = this.#dependencies;
+    if (this.isCaughtUp || this.#waiting.size >= MAX_WAITING || scope.isClosed) {
+      done(this.isCaughtUp);
+      return;
+    }
+    const waiter: Waiter = {
+      index: driver.visibleIndex,
+      finish: (isApplied) => {
+        cancel();
+        if (this.#waiting.delete(waiter)) done(isApplied);
+      },
+    };
+    const cancel = scope.setTimeout(() => waiter.finish(false), timeoutMs);
+    this.#waiting.add(waiter);
+    if (waiter.index <= driver.committedIndex) return;
+    // What is only announced may never be committed. A read finds out whether a follower has it.
+    reads.wait((error) => {
+      if (error === null && backend.isEntryOpen) waiter.index = backend.consistentIndex;
+      else waiter.finish(error === null);
     });
   }
 

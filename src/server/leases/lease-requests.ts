@@ -81,15 +81,9 @@ export class LeaseRequests {
     caller: Caller = PERMANENT_CALLER,
   ): Promise<LeaseTime | undefined> {
     const { driver, primary, forwarding } = this.#dependencies;
-    if (driver.isLeader) {
-      await primary.caughtUpWith(id, withKeys);
-      return this.#timeToLiveHere(id, withKeys);
-    }
+    if (driver.isLeader) return await primary.timeToLive(id, withKeys).catch(throwForClient);
     const found = await this.#ask<{ lease: LeaseTime | undefined }>(caller, {
-      here: async () => {
-        await primary.caughtUpWith(id, withKeys);
-        return primary.isPrimary ? { lease: primary.timeToLive(id, withKeys) } : undefined;
-      },
+      here: () => undefinedIfDemoted(primary.timeToLive(id, withKeys).then((lease) => ({ lease }))),
       at: async (route) => ({ lease: await forwarding.timeToLive(route, id, withKeys) }),
     });
     return found.lease;
@@ -103,7 +97,11 @@ export class LeaseRequests {
 
   /** Like {@link timeToLive}, but synchronous. Call it only while {@link canAnswerNow} is true. */
   timeToLiveNow(id: bigint, withKeys: boolean): LeaseTime | undefined {
-    return this.#timeToLiveHere(id, withKeys);
+    try {
+      return this.#dependencies.primary.timeToLiveNow(id, withKeys);
+    } catch (error) {
+      return throwForClient(error);
+    }
   }
 
   /** If the lease has expired, fails only when it makes sense to ask again. */
@@ -125,16 +123,6 @@ export class LeaseRequests {
         };
         await lessor.revocationWaits.wait(id, caller);
       }
-      throw error;
-    }
-  }
-
-  #timeToLiveHere(id: bigint, withKeys: boolean): LeaseTime | undefined {
-    try {
-      return this.#dependencies.primary.timeToLive(id, withKeys);
-    } catch (error) {
-      // Clients retry after LeaderChanged, but not after NotPrimaryError.
-      if (error instanceof NotPrimaryError) throw new EtcdError('LeaderChanged');
       throw error;
     }
   }
@@ -178,6 +166,11 @@ export class LeaseRequests {
     }
     throw new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
   }
+}
+
+/** Clients retry after LeaderChanged, but not after NotPrimaryError. */
+function throwForClient(error: unknown): never {
+  throw error instanceof NotPrimaryError ? new EtcdError('LeaderChanged') : error;
 }
 
 /** The response; undefined if this member does not decide about leases. */

@@ -34,7 +34,7 @@ export interface MemberLeasesDependencies {
     RaftDriver,
     'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'loggedIndex' | 'entries'
   >;
-  readonly backend: Pick<Backend, 'consistentIndex'>;
+  readonly backend: Pick<Backend, 'consistentIndex' | 'isEntryOpen'>;
   readonly cluster: Pick<Cluster, 'member'>;
   readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm' | 'wait'>;
   readonly queries: Pick<ClusterQueries, 'exchange'>;

@@ -61,8 +61,7 @@ export class PeerLeaseAnswers {
     const request = decoded(() => LeaseInternalRequest.decode(body))?.leaseTimeToLiveRequest;
     if (request === undefined) return UNREADABLE;
     try {
-      await this.#primary.caughtUpWith(request.id, request.keys);
-      const lease = this.#primary.timeToLive(request.id, request.keys);
+      const lease = await this.#primary.timeToLive(request.id, request.keys);
       return lease === undefined ? NOT_FOUND : { status: 200, body: encodeLeaseTime(lease) };
     } catch (error) {
       if (isEtcdError(error, 'TimeoutWaitAppliedIndex')) return TOO_SLOW;

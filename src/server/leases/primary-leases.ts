@@ -61,11 +61,6 @@ export class PrimaryLeases {
     this.#scope.onClose(() => this.#lessor.revocationWaits.stop());
   }
 
-  /** Whether this member decides about leases at the moment. */
-  get isPrimary(): boolean {
-    return this.#lessor.isPrimary;
-  }
-
   /**
    * Renews a lease at once if nothing has to be waited for, which is nearly always the case. Returns the TTL
    * in seconds, or undefined if {@link renew} is needed.
@@ -123,17 +118,32 @@ export class PrimaryLeases {
   }
 
   /**
-   * Waits until {@link timeToLive} reflects every write that a member has answered so far.
-   * @throws EtcdError TimeoutWaitAppliedIndex after a second
+   * Like {@link timeToLiveNow}, but reflects every write that a member has answered so far.
+   * @throws NotPrimaryError; EtcdError TimeoutWaitAppliedIndex after a second
    */
-  async caughtUpWith(id: bigint, withKeys: boolean): Promise<void> {
+  async timeToLive(id: bigint, withKeys: boolean): Promise<LeaseTime | undefined> {
+    const read = (): LeaseTime | undefined => this.timeToLiveNow(id, withKeys);
     const exists = this.#lessor.isPrimary && this.#lessor.get(id) !== undefined;
-    if (withKeys || !exists || this.#revocations.has(id)) await this.#caughtUp();
+    const mustWait = withKeys || !exists || this.#revocations.has(id);
+    return mustWait ? await this.#whenCaughtUp(read) : read();
   }
 
-  async #caughtUp(): Promise<void> {
-    const isApplied = await this.#appliedWait.wait(APPLY_TIMEOUT_MS);
-    if (!isApplied) throw new EtcdError('TimeoutWaitAppliedIndex');
+  #caughtUp(): Promise<void> {
+    return this.#whenCaughtUp(() => {});
+  }
+
+  /** `read` runs between two entries. */
+  #whenCaughtUp<T>(read: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#appliedWait.wait(APPLY_TIMEOUT_MS, (isApplied) => {
+        try {
+          if (isApplied) resolve(read());
+          else reject(new EtcdError('TimeoutWaitAppliedIndex'));
+        } catch (error) {
+          reject(error);
+        }
+      });
+    });
   }
 
   get isCaughtUp(): boolean {
@@ -144,7 +154,7 @@ export class PrimaryLeases {
    * The remaining time of a lease; undefined if the lease does not exist.
    * @throws NotPrimaryError if this member does not decide about leases
    */
-  timeToLive(id: bigint, withKeys: boolean): LeaseTime | undefined {
+  timeToLiveNow(id: bigint, withKeys: boolean): LeaseTime | undefined {
     // A new leader that has not applied everything yet may not know the lease.
     if (!this.#lessor.isPrimary) throw new NotPrimaryError();
     const lease = this.#lessor.get(id);

@@ -278,6 +278,11 @@ export class Backend {
     return this.#store.queue.isBusy;
   }
 
+  /** True from {@link beginEntry} to {@link closeEntry}, which may take several turns. */
+  get isEntryOpen(): boolean {
+    return this.#store.queue.isEntryOpen;
+  }
+
   /** Whether the owner must stop applying entries until {@link whenNotFull} resolves. */
   get isFull(): boolean {
     return this.#store.queue.isFull;

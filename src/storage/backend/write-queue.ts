@@ -216,6 +216,10 @@ export class WriteQueue {
     return this.#failure === undefined && (this.#isEntryOpen || this.isFull);
   }
 
+  get isEntryOpen(): boolean {
+    return this.#isEntryOpen;
+  }
+
   /** Ends a group outside of entries, if there is one. */
   closeGroup(): void {
     invariant(!this.#isEntryOpen, 'only its position ends the group of an entry');
