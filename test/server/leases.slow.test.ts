@@ -278,6 +278,8 @@ describe('Lease requests on the leader', () => {
       state.isEntryOpen = true;
       lessor.detach(7n, 'a');
       for (const reader of state.readers) reader(null);
+      // As when a write to the WAL ends.
+      leases.applied();
       await settle();
       lessor.detach(7n, 'b');
       Object.assign(state, { isEntryOpen: false, appliedIndex: 7 });
@@ -286,6 +288,16 @@ describe('Lease requests on the leader', () => {
       assert.deepEqual(await Promise.all(lists), [keys, keys]);
     });
   }
+
+  it('without keys do not wait for the end of a later entry', async () => {
+    const { leases, lead, state } = createMember();
+    lead();
+    state.announced = 1;
+    const time = leases.requests.timeToLive(7n, false);
+    state.isEntryOpen = true;
+    for (const reader of state.readers) reader(null);
+    assert.equal(await time, undefined);
+  });
 
   it('give up that waiting after a second', async () => {
     const { clock, leases, lead, state } = createMember();

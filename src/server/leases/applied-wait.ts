@@ -38,10 +38,10 @@ export class AppliedWait {
   }
 
   /**
-   * Tells `done` whether the entries were applied in time. If so, no entry is open during that call. A promise would
-   * resolve too late: by then the next entry may have changed some of its keys.
+   * Tells `done` whether the entries were applied in time. A large entry attaches and detaches keys over several turns,
+   * so a caller that `readsKeys` is told only while no entry is open. It must read them within that call.
    */
-  wait(timeoutMs: number, done: (isApplied: boolean) => void): void {
+  wait(timeoutMs: number, readsKeys: boolean, done: (isApplied: boolean) => void): void {
     const { scope, driver, reads, backend } = this.#dependencies;
     if (this.isCaughtUp || this.#waiting.size >= MAX_WAITING || scope.isClosed) {
       done(this.isCaughtUp);
@@ -50,6 +50,11 @@ export class AppliedWait {
     const waiter: Waiter = {
       index: driver.visibleIndex,
       finish: (isApplied) => {
+        if (isApplied && readsKeys && backend.isEntryOpen) {
+          // The end of that entry comes here again.
+          waiter.index = backend.consistentIndex;
+          return;
+        }
         cancel();
         if (this.#waiting.delete(waiter)) done(isApplied);
       },
@@ -58,13 +63,10 @@ export class AppliedWait {
     this.#waiting.add(waiter);
     if (waiter.index <= driver.committedIndex) return;
     // What is only announced may never be committed. A read finds out whether a follower has it.
-    reads.wait((error) => {
-      if (error === null && backend.isEntryOpen) waiter.index = backend.consistentIndex;
-      else waiter.finish(error === null);
-    });
+    reads.wait((error) => waiter.finish(error === null));
   }
 
-  /** Call it after an entry was applied. */
+  /** Call it after entries were applied, and after each that took several turns. Further calls do no harm. */
   applied(): void {
     if (this.#waiting.size === 0) return;
     const appliedIndex = this.#dependencies.backend.consistentIndex;

@@ -83,7 +83,7 @@ export class MemberLeases {
     this.#forwarding.leaderChanged();
   }
 
-  /** Call it after an entry was applied. */
+  /** See {@link AppliedWait.applied}. */
   applied(): void {
     this.#appliedWait.applied();
   }

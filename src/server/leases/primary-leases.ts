@@ -125,17 +125,16 @@ export class PrimaryLeases {
     const read = (): LeaseTime | undefined => this.timeToLiveNow(id, withKeys);
     const exists = this.#lessor.isPrimary && this.#lessor.get(id) !== undefined;
     const mustWait = withKeys || !exists || this.#revocations.has(id);
-    return mustWait ? await this.#whenCaughtUp(read) : read();
+    return mustWait ? await this.#whenCaughtUp(withKeys, read) : read();
   }
 
   #caughtUp(): Promise<void> {
-    return this.#whenCaughtUp(() => {});
+    return this.#whenCaughtUp(false, () => {});
   }
 
-  /** `read` runs between two entries. */
-  #whenCaughtUp<T>(read: () => T): Promise<T> {
+  #whenCaughtUp<T>(readsKeys: boolean, read: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#appliedWait.wait(APPLY_TIMEOUT_MS, (isApplied) => {
+      this.#appliedWait.wait(APPLY_TIMEOUT_MS, readsKeys, (isApplied) => {
         try {
           if (isApplied) resolve(read());
           else reject(new EtcdError('TimeoutWaitAppliedIndex'));
