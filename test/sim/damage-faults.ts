@@ -12,6 +12,9 @@ function ofStore(kind: StoreDamage, weight: number): Fault {
     weight,
     strike(machine, simulation, dice) {
       if (!simulation.canLose(machine) || !machine.hasServed) return;
+      // The KV client compacts. That may drop the lost records unnoticed, or raise CORRUPT with `CompactHashCheck`, and
+      // no judge expects either. Its runs lose records in kv/faults.ts.
+      if (kind === 'records' && simulation.clients.kvClient !== undefined) return;
       if (kind === 'directory' || dice.chance(40)) {
         machine.kill();
         startLater(simulation, dice, machine);
