@@ -3,8 +3,15 @@ import type { Dice } from '../support/dice.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
 import { damageFile, type FileDamage } from './file-changes.js';
 import type { SimMachine } from './member.js';
+import type { Reader } from './scenario.js';
 import type { Simulation } from './simulation.js';
 import { damageStore, type StoreDamage } from './store-changes.js';
+
+/**
+ * A compaction may drop lost records unnoticed, or raise CORRUPT with `CompactHashCheck`, and no judge expects either.
+ * So beside these clients only kv/faults.ts loses records, which are read at once.
+ */
+const COMPACTING: ReadonlySet<Reader> = new Set(['whole KV API', 'whole Watch API']);
 
 /** Damages the store of a member that runs, or is at rest; no operator comes for that. */
 function ofStore(kind: StoreDamage, weight: number): Fault {
@@ -12,9 +19,8 @@ function ofStore(kind: StoreDamage, weight: number): Fault {
     weight,
     strike(machine, simulation, dice) {
       if (!simulation.canLose(machine) || !machine.hasServed) return;
-      // The KV client compacts. That may drop the lost records unnoticed, or raise CORRUPT with `CompactHashCheck`, and
-      // no judge expects either. Its runs lose records in kv/faults.ts.
-      if (kind === 'records' && simulation.clients.kvClient !== undefined) return;
+      if (kind === 'records' && simulation.scenario.readers.some((name) => COMPACTING.has(name)))
+        return;
       if (kind === 'directory' || dice.chance(40)) {
         machine.kill();
         startLater(simulation, dice, machine);

@@ -108,6 +108,7 @@ for (; lives < most && performance.now() < endMs; lives++) {
   situations.add(outcome.simulation.situations);
   if (outcome.error !== undefined) failures++;
   const isReduced = outcome.error !== undefined && !values.verbose;
+  if (isReduced) console.log(`seed ${seed} has failed. Reducing it may take long.`);
   const shortest = isReduced ? await reduce(plan, outcome) : outcome;
   if (most === 1 || isReduced) print(plan.seed, shortest);
   if (values.keep !== undefined) keep(values.keep, plan.seed, shortest);
