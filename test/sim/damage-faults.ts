@@ -9,7 +9,7 @@ import { damageStore, type StoreDamage } from './store-changes.js';
 
 /**
  * A compaction may drop lost records unnoticed, or raise CORRUPT with `CompactHashCheck`, and no judge expects either.
- * So beside these clients only kv/faults.ts loses records, which are read at once.
+ * So beside these clients, no records are lost here.
  */
 const COMPACTING: ReadonlySet<Reader> = new Set(['whole KV API', 'whole Watch API']);
 

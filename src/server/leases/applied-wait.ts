@@ -39,7 +39,7 @@ export class AppliedWait {
 
   /**
    * Tells `done` whether the entries were applied in time. A large entry attaches and detaches keys over several turns,
-   * so a caller that `readsKeys` is told only while no entry is open. It must read them within that call.
+   * so a caller that `readsKeys` is told of success only while no entry is open. It must read them within that call.
    */
   wait(timeoutMs: number, readsKeys: boolean, done: (isApplied: boolean) => void): void {
     const { scope, driver, reads, backend } = this.#dependencies;
