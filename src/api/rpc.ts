@@ -8,7 +8,7 @@ import {
 } from '../mvcc/index.js';
 import { Health } from '../proto/generated/grpc_health_v1.js';
 import { WireError } from '../proto/wire.js';
-import { BackendReplacedError, damageBehind } from '../server/index.js';
+import { BackendClosedError, BackendReplacedError, damageBehind } from '../server/index.js';
 import type {
   AccessLevel,
   CallContext,
@@ -31,6 +31,7 @@ export function toRpcError(error: unknown): RpcError {
   const isTemporary =
     error instanceof StoreReloadingError ||
     error instanceof StoreClosedError ||
+    error instanceof BackendClosedError ||
     error instanceof BackendReplacedError ||
     error instanceof CorruptStoreError ||
     damageBehind(error) !== undefined;

@@ -1,4 +1,8 @@
-export { BackendReplacedError, damageBehind } from '../storage/backend/index.js';
+export {
+  BackendClosedError,
+  BackendReplacedError,
+  damageBehind,
+} from '../storage/backend/index.js';
 export { requestName } from './apply/request-name.js';
 export { comparesTooMuch } from './kv/compare.js';
 export {
