@@ -139,7 +139,8 @@ export class Life implements Clock {
   }
 
   setImmediate(callback: () => void): void {
-    this.#scheduler.turns++;
+    const { turns } = this.#scheduler;
+    turns.set(this, (turns.get(this) ?? 0) + 1);
     this.later(TURN_MS, callback);
   }
 }

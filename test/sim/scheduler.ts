@@ -17,8 +17,8 @@ export class Scheduler {
   #needsTurn = false;
   /** How much has happened so far. */
   happenings = 0;
-  /** How many turns of their event loops processes have asked for. Each is a happening too. */
-  turns = 0;
+  /** How many turns each process has asked for. Whoever reads it may clear it. */
+  readonly turns = new Map<object, number>();
 
   get nowMs(): number {
     return this.#nowMs;

@@ -42,11 +42,15 @@ const PROGRESS_WRITES = 5;
 const RESTART_MS = 1000;
 /** In a second; busy clusters have a tenth of that. */
 const MOST_HAPPENINGS = 30_000;
+const sum = (counts: number[]): number => counts.reduce((total, count) => total + count, 0);
 /**
- * With small limits, work takes a turn for each key. So turns count less, and over a longer time. A member that takes
- * turns without a pause still exceeds the rate.
+ * With small limits, work takes a turn for each key. So only the busiest member's turns count, less, and over a longer
+ * time. A member that takes turns without a pause still exceeds the rate.
  */
-const PACE = { usual: { seconds: 1, turnShare: 1 }, small: { seconds: 5, turnShare: 1 / 3 } };
+const PACE = {
+  usual: { seconds: 1, weigh: sum },
+  small: { seconds: 5, weigh: (turns: number[]) => Math.max(0, ...turns) / 3 },
+};
 /** A member that ends so often although everything works does so for ever. */
 const MOST_RESTARTS = 5;
 /** How many members have each departure from etcd's Raft. The others behave as an etcd does. */
@@ -287,12 +291,17 @@ export class Simulation {
 
   /** Throws if members keep each other busy with nothing. */
   #checkPace(): void {
-    const { nowMs, turns } = this.scheduler;
-    const { seconds, turnShare } = this.#pace;
-    const happenings = this.scheduler.happenings - turns * (1 - turnShare);
-    if (nowMs >= this.#period.endMs) this.#period = { endMs: nowMs + seconds * 1000, happenings };
-    const count = happenings - this.#period.happenings;
-    if (count >= seconds * MOST_HAPPENINGS) throw new Error(`too much happens: ${this.describe()}`);
+    const { nowMs, turns, happenings } = this.scheduler;
+    const { seconds, weigh } = this.#pace;
+    if (nowMs >= this.#period.endMs) {
+      this.#period = { endMs: nowMs + seconds * 1000, happenings };
+      turns.clear();
+    }
+    const [count, most] = [happenings - this.#period.happenings, seconds * MOST_HAPPENINGS];
+    if (count < most) return;
+    const counts = [...turns.values()];
+    if (count - sum(counts) + weigh(counts) >= most)
+      throw new Error(`too much happens: ${this.describe()}`);
   }
 
   /** Lets time pass, and then some more if a fault has not come about; throws as soon as something is wrong. */
