@@ -71,6 +71,7 @@ export class HeldDisk implements Disk {
   /** Those whose name led nowhere at the last check. */
   readonly #missing = new WeakSet<Hold>();
   #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
+  #rootsCheckedAtMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
   #hasWarned = false;
   #runningCalls = 0;
@@ -269,11 +270,7 @@ export class HeldDisk implements Disk {
     if (!this.#isOwn(path)) return;
     // A check that is under way may have looked before the change.
     await this.#lastCheck?.loss;
-    // A root with an alias is compared only for the warning. Half as many calls of `stat` give 1 % more puts.
-    const landmarks = [...this.#holds].filter(
-      ([held, { alias }]) => alias === undefined || !this.#roots.includes(held),
-    );
-    const lost = await this.#check('write', landmarks);
+    const lost = await this.#check('write');
     if (lost === undefined) return;
     // It fails if the change has gone away with the member's files.
     await takeBack().catch(() => {});
@@ -322,13 +319,18 @@ export class HeldDisk implements Disk {
   }
 
   /** Resolves to a path that shows that the member's files are gone. Simultaneous calls share one check. */
-  #check(use: Use, holds = [...this.#holds]): Promise<string | undefined> {
+  #check(use: Use): Promise<string | undefined> {
     const atMs = this.#dependencies.clock.nowMs();
     const last = this.#lastCheck;
     if (last && (this.#isChecking || (use === 'read' && atMs - last.atMs < READ_CHECK_MS)))
       return last.loss;
     this.#isChecking = true;
-    const checks = holds.map(([path, hold]) => this.#lossOf(path, hold));
+    // A root with an alias can only cause the warning. Comparing it each time costs 1 % of the rate of puts.
+    const areRootsDue = atMs - this.#rootsCheckedAtMs >= READ_CHECK_MS;
+    if (areRootsDue) this.#rootsCheckedAtMs = atMs;
+    const checks = [...this.#holds]
+      .filter(([path, { alias }]) => areRootsDue || !(alias && this.#roots.includes(path)))
+      .map(([path, hold]) => this.#lossOf(path, hold));
     const loss = Promise.all(checks).then((paths) => {
       this.#isChecking = false;
       return paths.find((path) => path !== undefined);

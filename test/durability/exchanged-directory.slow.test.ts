@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { layoutOf } from '../../src/base/layout.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { SyncMark, syncMarkPath } from '../../src/storage/wal/sync-mark.js';
@@ -94,6 +95,8 @@ for (const [name, parts, megabytes] of [
       fs.renameSync(at('live', part), at('old', part));
       fs.renameSync(at('restored', part), at('live', part));
     }
+    // The names of the directories are compared at most once in 100 ms.
+    await delay(110);
     await work(client, megabytes);
     await member.stop();
     assert.doesNotMatch(member.output, /"level":"(?:error|fatal)"/);

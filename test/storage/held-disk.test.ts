@@ -61,10 +61,13 @@ async function setUp(t: TestContext, platform = process.platform) {
 }
 
 test('every change goes to the moved directory, with one warning', ALIASES, async (t) => {
-  const { disk, dataDir, old, lines, exchange, changes, backendPath } = await setUp(t);
+  const { disk, dataDir, old, lines, clock, exchange, changes, backendPath } = await setUp(t);
   exchange();
   const names = namesIn(dataDir);
-  for (const change of changes) await change();
+  for (const change of changes) {
+    await change();
+    clock.advance(50);
+  }
   await disk.removeTree(backendPath);
   assert.deepEqual(namesIn(dataDir), names);
   const expected = 'scratch snap snap/db.link snap/db.moved timeline wal';
