@@ -14,6 +14,8 @@ import { type Hold, showPath, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
 const READ_CHECK_MS = 100;
+/** A root with an alias can only cause the warning. Comparing it in every check costs 1 % of the rate of puts. */
+const ROOT_CHECK_MS = 100;
 
 export interface HeldDiskOptions {
   readonly dataDir: string;
@@ -325,8 +327,7 @@ export class HeldDisk implements Disk {
     if (last && (this.#isChecking || (use === 'read' && atMs - last.atMs < READ_CHECK_MS)))
       return last.loss;
     this.#isChecking = true;
-    // A root with an alias can only cause the warning. Comparing it each time costs 1 % of the rate of puts.
-    const areRootsDue = atMs - this.#rootsCheckedAtMs >= READ_CHECK_MS;
+    const areRootsDue = atMs - this.#rootsCheckedAtMs >= ROOT_CHECK_MS;
     if (areRootsDue) this.#rootsCheckedAtMs = atMs;
     const checks = [...this.#holds]
       .filter(([path, { alias }]) => areRootsDue || !(alias && this.#roots.includes(path)))

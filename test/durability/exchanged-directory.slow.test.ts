@@ -95,7 +95,7 @@ for (const [name, parts, megabytes] of [
       fs.renameSync(at('live', part), at('old', part));
       fs.renameSync(at('restored', part), at('live', part));
     }
-    // The names of the directories are compared at most once in 100 ms.
+    // Roots with an alias are compared at most once in 100 ms.
     await delay(110);
     await work(client, megabytes);
     await member.stop();

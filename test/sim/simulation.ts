@@ -44,8 +44,8 @@ const RESTART_MS = 1000;
 const MOST_HAPPENINGS = 30_000;
 const sum = (counts: number[]): number => counts.reduce((total, count) => total + count, 0);
 /**
- * With small limits, work takes a turn for each key. So only the busiest member's turns count, less, and over a longer
- * time. A member that takes turns without a pause still exceeds the rate.
+ * With small limits, work takes a turn for each key. So only the busiest member's turns count, each as a third, and the
+ * period is longer. A member that takes turns without a pause still exceeds the rate.
  */
 const PACE = {
   usual: { seconds: 1, weigh: sum },

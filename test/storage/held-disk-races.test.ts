@@ -256,12 +256,14 @@ test('a WAL within `snap` is found again when that is put back', ALIASES, async 
   const dataDir = temporaryDirectory(t);
   const { snapDirectory } = layoutOf(dataDir);
   fill(snapDirectory, 'own', [segment(0)]);
+  // Each check comes so late that it compares the roots too.
+  let nowMs = 0;
   const disk = await HeldDisk.open(
     { dataDir, walDir: join(snapDirectory, 'wal') },
     {
       disk: nodeDisk,
       takeHold: holdsOf(process.platform),
-      clock: new ManualClock(),
+      clock: { nowMs: () => (nowMs += 100) },
       logger: recordingLogger([]),
     },
   );

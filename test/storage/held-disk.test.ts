@@ -114,13 +114,15 @@ test('the directory that has replaced its own is not set aside', MOVES, async (t
 });
 
 test('what the member itself replaces is its own', async (t) => {
-  const { disk, lines, ...layout } = await setUp(t);
+  const { disk, lines, clock, ...layout } = await setUp(t);
   const staged = `${layout.backendPath}-1`;
   await disk.makeDirectory(staged);
   await disk.rename(layout.backendPath, layout.damagedBackend);
   await disk.rename(staged, layout.backendPath);
   await disk.rename(layout.memberDirectory, layout.replacedMember);
+  clock.advance(100);
   await makeDurableDirectory(layout.snapDirectory, disk);
+  clock.advance(100);
   await writeSmallFile(disk, layout.timelineFile, 'text');
   assert.deepEqual(namesIn(layout.memberDirectory), ['snap', 'timeline']);
   assert.deepEqual([await disk.findReplaced(), lines], [undefined, []]);
