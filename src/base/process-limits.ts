@@ -25,6 +25,11 @@ export function maxOpenFiles(): number {
   return limit === undefined || limit < 0 ? Number.POSITIVE_INFINITY : limit;
 }
 
+/** How many connections a follower may open to the leader for requests about single leases. */
+export function forwardingConnections(openFiles: number): number {
+  return Math.min(4096, Math.max(16, Math.floor(openFiles / 16)));
+}
+
 let ownGroup: GroupMemory | undefined;
 
 /** The memory that this process may use: the limit of its container, or what the machine has. */

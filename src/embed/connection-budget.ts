@@ -1,3 +1,4 @@
+import { forwardingConnections } from '../base/process-limits.js';
 import { StartError } from '../config/index.js';
 import { ConnectionLimit } from '../transport/index.js';
 
@@ -31,9 +32,11 @@ export function connectionBudget(maxOpenFiles: number): ConnectionBudget {
   if (maxOpenFiles <= RESERVED_FILES) throw tooFew(maxOpenFiles);
   const available = maxOpenFiles - RESERVED_FILES;
   const side = Math.min(MAX_SIDE_CONNECTIONS, Math.ceil(available * SIDE_SHARE));
+  // The reserved files include the fewest that a follower gets.
+  const forwarding = forwardingConnections(maxOpenFiles) - forwardingConnections(0);
   return {
     // Clients may wait for an event for days, so their connections stay, however silent they are.
-    client: new ConnectionLimit(Math.max(1, available - 2 * side)),
+    client: new ConnectionLimit(Math.max(1, available - 2 * side - forwarding)),
     peer: new ConnectionLimit(side, { replacesSilent: true }),
     metrics: new ConnectionLimit(side, { replacesSilent: true }),
   };

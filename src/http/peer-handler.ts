@@ -66,6 +66,7 @@ export interface PeerServices {
   isDowngradeEnabled(): Promise<boolean>;
   readonly leases: {
     keepAlive(body: Uint8Array): Promise<PeerAnswer>;
+    keepAllAlive(body: Uint8Array): Promise<PeerAnswer>;
     timeToLive(body: Uint8Array): Promise<PeerAnswer>;
   };
 }
@@ -116,6 +117,10 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/kvorum/check-state': postAnswerer((body) => checkState(services, body)),
     '/leases': leaseAnswerer((body) => leases.keepAlive(body)),
     '/leases/internal': leaseAnswerer((body) => leases.timeToLive(body)),
+    '/kvorum/leases': leaseAnswerer(
+      (body) => leases.keepAllAlive(body),
+      'application/octet-stream',
+    ),
     [PROMOTE_PREFIX]: promoteAnswerer(services, clusterId),
   };
   return (request, response) => {
@@ -333,7 +338,10 @@ function downgradeAnswerer(services: PeerServices, clusterId: string): Answer {
   };
 }
 
-function leaseAnswerer(answer: (body: Uint8Array) => Promise<PeerAnswer>): Answer {
+function leaseAnswerer(
+  answer: (body: Uint8Array) => Promise<PeerAnswer>,
+  contentType = 'application/protobuf',
+): Answer {
   return (request, response) => {
     if (request.method !== 'POST') {
       request.resume();
@@ -348,7 +356,7 @@ function leaseAnswerer(answer: (body: Uint8Array) => Promise<PeerAnswer>): Answe
             sendText(response, answered.status, `${answered.text}\n`);
             return;
           }
-          sendBody(response, 200, 'application/protobuf', answered.body);
+          sendBody(response, 200, contentType, answered.body);
         },
         (error: unknown) => sendText(response, 500, `${errorText(error)}\n`),
       );

@@ -31,6 +31,7 @@ export const PEER_ROUTES = {
   '/kvorum/standing': 'anybody',
   '/kvorum/room': 'anybody',
   '/kvorum/check-state': 'anybody',
+  '/kvorum/leases': 'anybody',
   '/raft': 'cluster',
   '/raft/snapshot': 'cluster',
   '/raft/snapshot/files': 'cluster',

@@ -246,8 +246,8 @@ export class ClusterQueries {
 
   /**
    * Sends any request to the member at `url` and returns the response, whatever its status. Used for requests
-   * that are forwarded to the leader: `/leases`, `/leases/internal`, `/members/promote/<id>` and
-   * `/members/hashkv`.
+   * that are forwarded to the leader: `/leases`, `/leases/internal`, `/kvorum/leases`,
+   * `/members/promote/<id>` and `/members/hashkv`.
    * @throws PeerRequestError if there is no response, PeerUrlError, or the system's error
    */
   async exchange(url: string, request: MemberRequest): Promise<Answer> {

@@ -41,7 +41,13 @@ export interface PeerConnector {
  * request is being sent.
  */
 const IDLE_TIMEOUT_MS = 4000;
-const POOL = { keepAlive: true, keepAliveMsecs: PROBE_AFTER_MS, timeout: IDLE_TIMEOUT_MS };
+const POOL = {
+  keepAlive: true,
+  keepAliveMsecs: PROBE_AFTER_MS,
+  timeout: IDLE_TIMEOUT_MS,
+  // Renewals come in bursts, and each burst would open the connections beyond Node's 256 again.
+  maxFreeSockets: Number.POSITIVE_INFINITY,
+};
 
 /** {@link PeerConnector} with Node's HTTP client. It resumes no TLS sessions, which would skip the check of the server. */
 export class NodePeerConnector implements PeerConnector {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { KeepAliveCall } from '../../src/api/lease/lease-keep-alive.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import { EtcdError } from '../../src/base/errors.js';
+import { Semaphore } from '../../src/base/semaphore.js';
 import {
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
@@ -17,7 +18,7 @@ async function settle(): Promise<void> {
 const FORBIDDEN = 999n;
 
 /** A stream on a member that answers at once (`isLeader`), or when the test lets it. */
-function createStream(isLeader: boolean) {
+function createStream(isLeader: boolean, slots = new Semaphore(1000)) {
   const store = { revision: 1 };
   const written: [bigint, number, number][] = [];
   const state = { ended: undefined as string | undefined, hasRoom: true };
@@ -27,6 +28,7 @@ function createStream(isLeader: boolean) {
   const flood = { isOn: false, delayed: [] as (() => void)[] };
   const call = new KeepAliveCall(
     {
+      slots,
       store,
       flood: { count: () => flood.isOn, afterDelay: (action) => void flood.delayed.push(action) },
       check: (id) => {
@@ -128,8 +130,27 @@ describe('A stream of keep-alives', () => {
     assert.equal(state.ended, 'etcdserver: permission denied');
   });
 
-  it('has few renewals under way at a time', async () => {
-    const { begun, waiting, written, ask } = createStream(false);
+  it('begins each renewal without waiting for those before it', () => {
+    const { begun, ask } = createStream(false);
+    const ids = Array.from({ length: 900 }, (_, index) => BigInt(index + 1));
+    ask(...ids);
+    assert.deepEqual(begun, ids);
+  });
+
+  it('gives back the memory of finished renewals, although the client is gone', async () => {
+    const slots = new Semaphore(50);
+    const [first, second] = [createStream(false, slots), createStream(false, slots)];
+    const ids = Array.from({ length: 100 }, (_, index) => BigInt(index + 1));
+    first.ask(...ids);
+    first.call.closed();
+    for (const { fail } of first.waiting.values()) fail(new EtcdError('Canceled'));
+    await settle();
+    second.ask(...ids);
+    assert.deepEqual([first.begun.length, second.begun.length], [50, 50]);
+  });
+
+  it('goes on with a few at a time if other streams have taken the memory', async () => {
+    const { begun, waiting, written, ask } = createStream(false, new Semaphore(0));
     const ids = Array.from({ length: 100 }, (_, index) => BigInt(index + 1));
     ask(...ids);
     assert.equal(begun.length, 16);
@@ -180,7 +201,7 @@ describe('A stream of keep-alives', () => {
 
   it('ends if a client asks without end and reads nothing', () => {
     const { state, ask } = createStream(false);
-    for (let id = 1n; id <= 100_017n; id++) ask(id);
+    for (let id = 1001n; id <= 102_001n; id++) ask(id);
     assert.equal(state.ended, 'etcdserver: too many requests');
   });
 });

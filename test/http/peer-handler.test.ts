@@ -64,6 +64,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
     isDowngradeEnabled: async () => false,
     leases: {
       keepAlive: async () => ({ status: 404, text: 'lease not found' }),
+      keepAllAlive: async () => ({ status: 200, body: Buffer.alloc(0) }),
       timeToLive: async () => ({ status: 404, text: 'lease not found' }),
     },
     ...overrides,
@@ -296,7 +297,7 @@ describe('The peer port', () => {
     };
     const askOther = await listen(
       t,
-      createServices({ leases: { keepAlive: take, timeToLive: take } }),
+      createServices({ leases: { keepAlive: take, keepAllAlive: take, timeToLive: take } }),
     );
     for (const path of ['/leases', '/leases/internal']) {
       const { status, headers, text } = await askOther('POST', path, { body: Buffer.from([8, 7]) });

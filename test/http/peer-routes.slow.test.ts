@@ -26,6 +26,7 @@ test('the peer port of a member with users', async (t) => {
     const requests: Readonly<Record<string, RequestInit>> = {
       '/leases': post(),
       '/leases/internal': post(),
+      '/kvorum/leases': post(),
       '/kvorum/check-state': post('{"revision":1}'),
       '/raft': post(),
       '/raft/snapshot': post(),

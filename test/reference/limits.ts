@@ -13,7 +13,7 @@ import * as passwordWork from '../../src/auth/password-work.js';
 import * as jwtTokens from '../../src/auth/tokens/jwt-tokens.js';
 import * as simpleTokens from '../../src/auth/tokens/simple-tokens.js';
 import { WATCH_BYTES } from '../../src/base/client-limits.js';
-import { availableMemoryBytes } from '../../src/base/process-limits.js';
+import { availableMemoryBytes, forwardingConnections } from '../../src/base/process-limits.js';
 import * as quotaRule from '../../src/base/quota-rule.js';
 import { FLAG_TABLE, type FlagName } from '../../src/config/flags.js';
 import * as validate from '../../src/config/validate.js';
@@ -154,9 +154,19 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['longest TTL', seconds(lessor.MAX_LEASE_TTL_SECONDS), '`too large lease TTL`'],
     ['renewals that wait on one stream', count(leaseKeepAlive.MAX_QUEUED), '`too many requests`'],
     [
-      'lease requests that a follower has yet to forward',
+      'different lease requests that a follower has yet to forward; at most one for 8 KiB of the memory, at least 50,000',
       count(leaseForwarding.MAX_QUEUED),
       'refused',
+    ],
+    [
+      'renewals in progress on all streams; at most one for 16 KiB of the memory',
+      count(leaseKeepAlive.MAX_IN_PROGRESS.value),
+      'each stream continues with 16 at a time',
+    ],
+    [
+      'connections of a follower for single lease requests; at most 1/16 of the open files',
+      count(forwardingConnections(Number.POSITIVE_INFINITY)),
+      'others wait',
     ],
     [
       'calls that wait for a lock or an election, `--max-waiting-locks`',

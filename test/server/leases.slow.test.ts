@@ -27,8 +27,17 @@ import { EntryType } from '../../src/raft/index.js';
 import { MemberLeases } from '../../src/server/leases/index.js';
 import { LeadershipCheck } from '../../src/server/leases/leadership-check.js';
 import { LeaseCheckpoints } from '../../src/server/leases/lease-checkpoints.js';
+import {
+  BATCH_PATH,
+  decodeBatch,
+  EXPIRED,
+  encodeBatch,
+  MUST_WAIT,
+  NOT_PRIMARY,
+} from '../../src/server/leases/renewal-batch.js';
 import { OwnRequests } from '../../src/server/own-requests.js';
 import { FACTS } from '../support/facts.js';
+import { useLimits } from '../support/limits.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const URL = 'http://leader';
@@ -204,12 +213,42 @@ function connect(follower: Member, leader: Member): void {
   follower.state.leaderUrls = [URL];
   follower.state.answer = async (path, body) => {
     const { peerAnswers } = leader.leases;
-    const answer = await (path === '/leases'
-      ? peerAnswers.keepAlive(body)
-      : peerAnswers.timeToLive(body));
+    const answer = await (path === BATCH_PATH
+      ? peerAnswers.keepAllAlive(body)
+      : path === '/leases'
+        ? peerAnswers.keepAlive(body)
+        : peerAnswers.timeToLive(body));
     return 'text' in answer ? { status: answer.status, body: Buffer.from(answer.text) } : answer;
   };
 }
+
+/** A leader that takes no batches. `renew` returns the TTL. */
+function etcdThat(renew: (id: bigint) => Promise<number>): Member['state']['answer'] {
+  return async (path, body) => {
+    if (path === BATCH_PATH) return { status: 404, body: Buffer.from('404 page not found') };
+    const { id } = LeaseKeepAliveRequest.decode(body);
+    return { status: 200, body: LeaseKeepAliveResponse.encode({ id, ttl: await renew(id) }) };
+  };
+}
+
+/** Holds back the leader's responses; the returned function lets them arrive. */
+function holdResponses({ state }: Member): () => Promise<void> {
+  const { answer } = state;
+  const gates: (() => void)[] = [];
+  state.answer = async (path, body) => {
+    const response = await answer(path, body);
+    await new Promise<void>((resolve) => gates.push(resolve));
+    return response;
+  };
+  return async () => {
+    await settle();
+    for (const open of gates.splice(0)) open();
+    await settle();
+  };
+}
+
+const idsUpTo = (length: number): bigint[] =>
+  Array.from({ length }, (_, index) => BigInt(index + 1));
 
 /** What becomes of a promise, as text. */
 function watch(promise: Promise<unknown>): { outcome: string } {
@@ -574,12 +613,11 @@ describe('Lease requests on a follower', () => {
     lessor.grant(7n, 60);
     state.leaderUrls = [URL];
     state.answer = async () => {
-      if (state.leader === 2n) {
-        return { status: 200, body: LeaseKeepAliveResponse.encode({ id: 7n, ttl: 60 }) };
-      }
+      if (state.leader === 2n) return { status: 200, body: encodeBatch([60n]) };
       state.leader = 2n;
       lessor.demote();
-      return { status: 409, body: Buffer.alloc(0) };
+      leases.leaderChanged();
+      return { status: 200, body: encodeBatch([EXPIRED]) };
     };
     const renewal = watch(leases.requests.renew(7n));
     await settle();
@@ -661,17 +699,17 @@ describe('Lease requests on a follower', () => {
     assert.equal(waiting.outcome, 'etcdserver: server stopped');
   });
 
-  it('go to the new leader, also those that waited behind others at the old one', async () => {
+  it('go to the new leader, also those that waited behind others at the old one', async (t) => {
+    t.after(useLimits({ 'request-window.FIRST_SIZE': 16 }));
     const { clock, leases, state } = createMember();
     state.leaderUrls = ['http://old'];
     const hanging: ((error: Error) => void)[] = [];
-    state.answer = async (_path, body) => {
+    state.answer = etcdThat(async () => {
       const { url } = state.sent.at(-1) ?? assert.fail();
       if (url === 'http://old') await new Promise((_, reject) => hanging.push(reject));
-      const { id } = LeaseKeepAliveRequest.decode(body);
-      return { status: 200, body: LeaseKeepAliveResponse.encode({ id, ttl: 60 }) };
-    };
-    const renewals = Array.from({ length: 200 }, (_, id) => leases.requests.renew(BigInt(id + 1)));
+      return 60;
+    });
+    const renewals = idsUpTo(200).map((id) => leases.requests.renew(id));
     await settle();
     state.leaderUrls = ['http://new'];
     for (const fail of hanging) fail(new Error('deadline exceeded'));
@@ -682,22 +720,111 @@ describe('Lease requests on a follower', () => {
   });
 
   it('keep to a few connections, however many they are', async () => {
-    const { leases, state } = createMember();
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    const ids = idsUpTo(1000);
+    const renewals = ids.map((id) => {
+      leader.lessor.grant(id, Number(id) + 1);
+      follower.clock.advance(0.1);
+      return follower.leases.requests.renew(id);
+    });
+    while (follower.state.underWay > 0) await deliver();
+    assert.deepEqual(
+      await Promise.all(renewals),
+      ids.map((id) => Number(id) + 1),
+    );
+    assert.ok(follower.state.mostUnderWay <= 16, `${follower.state.mostUnderWay} at a time`);
+  });
+
+  it('share an answer with their repeats, but not one that the leader gave before they came', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    const lease = leader.lessor.grant(7n, 60);
+    const first = watch(follower.leases.requests.renew(7n));
+    await settle();
+    leader.clock.advance(1000);
+    const repeats = Array.from({ length: 50 }, () => watch(follower.leases.requests.renew(7n)));
+    const outcomes = () => [first.outcome, ...new Set(repeats.map(({ outcome }) => outcome))];
+    await deliver();
+    assert.deepEqual(outcomes(), ['60', 'pending']);
+    await deliver();
+    assert.deepEqual(outcomes(), ['60', '60']);
+    assert.equal(leader.lessor.remainingMs(lease), 60_000);
+    assert.equal(leader.lessor.counts.renewed, 2);
+  });
+
+  it('are not held up by a lease that must wait at the leader', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    for (const id of idsUpTo(4)) leader.lessor.grant(id, id === 3n ? 2 : 900);
+    leader.lessor.checkpoint(2n, 10);
+    leader.state.unapplied = [];
+    leader.clock.advance(2500);
+    const renewals = idsUpTo(4).map((id) => watch(follower.leases.requests.renew(id)));
+    const outcomes = () => renewals.map(({ outcome }) => outcome);
+    await settle();
+    assert.deepEqual(outcomes(), ['900', 'pending', 'pending', '900']);
+    for (const apply of leader.state.unapplied) apply();
+    await settle();
+    assert.deepEqual(outcomes(), ['900', '900', 'pending', '900']);
+  });
+
+  it('are not held up by more leases than the window has, which an etcd keeps waiting', async (t) => {
+    t.after(useLimits({ 'request-window.MAX_CONNECTIONS': 4096 }));
+    const { clock, leases, state } = createMember();
     state.leaderUrls = [URL];
-    const gates: (() => void)[] = [];
-    state.answer = async (_path, body) => {
-      await new Promise<void>((resolve) => gates.push(resolve));
-      const { id } = LeaseKeepAliveRequest.decode(body);
-      return { status: 200, body: LeaseKeepAliveResponse.encode({ id, ttl: Number(id) }) };
-    };
-    const ids = Array.from({ length: 500 }, (_, index) => BigInt(index + 1));
-    const renewals = Promise.all(ids.map((id) => leases.requests.renew(id)));
-    while (state.sent.length < ids.length || state.underWay > 0) {
+    state.answer = etcdThat((id) =>
+      id % 300n === 1n ? Promise.resolve(60) : new Promise(() => {}),
+    );
+    const renewals = idsUpTo(301).map((id) => watch(leases.requests.renew(id)));
+    for (let passedMs = 0; passedMs <= 700; passedMs += 50) {
       await settle();
-      for (const open of gates.splice(0)) open();
+      clock.advance(50);
     }
-    assert.deepEqual(await renewals, ids.map(Number));
-    assert.equal(state.mostUnderWay, 16);
+    assert.equal(renewals.at(-1)?.outcome, '60');
+  });
+
+  it('cost a leader that refuses connections a few attempts, however many they are', async () => {
+    const { clock, leases, state } = createMember();
+    state.leaderUrls = [URL];
+    for (let passedMs = 0; passedMs < 500; passedMs += 50) {
+      for (const id of idsUpTo(1000)) watch(leases.requests.renew(id));
+      await settle();
+      clock.advance(50);
+    }
+    assert.ok(state.sent.length <= 40, `${state.sent.length} attempts`);
+  });
+
+  it('have their own time limit, although they repeat an older one', async () => {
+    const { clock, leases } = createMember();
+    const first = watch(leases.requests.renew(7n));
+    clock.advance(6000);
+    const repeat = watch(leases.requests.renew(7n));
+    clock.advance(1000);
+    await settle();
+    assert.deepEqual([first.outcome, repeat.outcome], ['etcdserver: no leader', 'pending']);
+  });
+
+  it('go in batches again if the refusal of one was a failure of the leader', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    leader.lessor.grant(7n, 60);
+    follower.state.leaderUrls = [URL];
+    follower.state.answer = async () => ({ status: 502, body: Buffer.from('Bad Gateway') });
+    const renewal = follower.leases.requests.renew(7n);
+    await settle();
+    connect(follower, leader);
+    follower.clock.advance(50);
+    assert.equal(await renewal, 60);
+    assert.deepEqual(
+      follower.state.sent.map(({ path }) => path),
+      [BATCH_PATH, '/leases', BATCH_PATH],
+    );
   });
 });
 
@@ -716,6 +843,21 @@ describe('Lease requests between members', () => {
     const unreadable = { status: 400, text: 'error unmarshalling request' };
     assert.deepEqual(await peerAnswers.keepAlive(Buffer.from('ffff', 'hex')), unreadable);
     assert.deepEqual(await peerAnswers.timeToLive(Buffer.alloc(0)), unreadable);
+  });
+
+  it('in a batch get a TTL or a reason each', async () => {
+    const { clock, leases, lessor, lead } = createMember();
+    const renewAll = async (body: Buffer) => {
+      const answer = await leases.peerAnswers.keepAllAlive(body);
+      return 'body' in answer ? decodeBatch(answer.body) : answer.status;
+    };
+    lessor.grant(-7n, 60);
+    lessor.grant(8n, 2);
+    assert.deepEqual(await renewAll(encodeBatch([-7n])), [NOT_PRIMARY]);
+    lead();
+    clock.advance(2500);
+    assert.deepEqual(await renewAll(encodeBatch([-7n, 8n, 9n])), [60n, EXPIRED, MUST_WAIT]);
+    assert.equal(await renewAll(Buffer.alloc(9)), 400);
   });
 
   it('are answered while applying lags if the lease is known', async () => {

@@ -1,5 +1,8 @@
 import { EtcdError } from '../../base/errors.js';
+import { Fifo } from '../../base/fifo.js';
 import { knob } from '../../base/knob.js';
+import { memoryLimitBytes } from '../../base/process-limits.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import type { LeaseRequests } from '../../server/leases/index.js';
 import type { StreamCall, StreamReceiver } from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
@@ -7,20 +10,24 @@ import { toStreamError } from '../rpc.js';
 import type { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 
-/** Limit of concurrent renewals on one stream. */
-const MAX_UNDER_WAY = knob('lease-keep-alive.MAX_UNDER_WAY', 16, [1, 2]);
-/** Limit of renewals that wait. A client that sends more is not reading the responses. */
+/** Limit of the renewals in progress on all streams together. Each takes up to 2 KiB. */
+export const MAX_IN_PROGRESS = knob(
+  'lease-keep-alive.MAX_IN_PROGRESS',
+  Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 2048),
+  [0, 3],
+);
+/** A stream may have so many in progress beyond that limit, so that others cannot stop it. */
+const ALWAYS_IN_PROGRESS = knob('lease-keep-alive.ALWAYS_IN_PROGRESS', 16, [1, 2]);
+/** Limit of a stream's renewals that wait to begin or to be sent. A client that sends more is not reading the responses. */
 export const MAX_QUEUED = 100_000;
-/** The queue is copied without its taken ids when there are this many. */
-const MAX_TAKEN_IN_QUEUE = knob('lease-keep-alive.MAX_TAKEN_IN_QUEUE', 1024, [1, 3]);
-
-const NO_HEADER = Buffer.alloc(0);
 
 /** Renews leases. */
 export type Renewals = Pick<LeaseRequests, 'renewNow' | 'renew'>;
 
 export interface KeepAliveDependencies {
   readonly renewals: Renewals;
+  /** {@link MAX_IN_PROGRESS} slots, which all streams share. */
+  readonly slots: Pick<Semaphore, 'takeNow' | 'release'>;
   readonly store: { readonly revision: number };
   readonly headers: ResponseHeaders;
   readonly flood: Pick<KeepAliveFlood, 'count' | 'afterDelay'>;
@@ -44,16 +51,20 @@ interface Pending {
 
 /**
  * A stream of keep-alives, answered in the order in which they arrive. If this member is the leader, it
- * renews each lease at once; otherwise it forwards the requests, several at a time.
+ * renews each lease at once; otherwise it forwards each without waiting for those before it.
  */
 export class KeepAliveCall implements StreamReceiver {
   readonly #dependencies: KeepAliveDependencies;
   readonly #call: StreamCall;
   readonly #caller = { isGone: false };
-  /** Waiting lease ids; the first one is at `#queueStart`. */
-  #queue: bigint[] = [];
-  #queueStart = 0;
-  readonly #underWay: Pending[] = [];
+  /** The ids of renewals that have not begun. */
+  readonly #queue = new Fifo<bigint>();
+  /** Renewals that have begun, and whose responses are not sent. */
+  readonly #underWay = new Fifo<Pending>();
+  /** How many of those have not finished. */
+  #inProgress = 0;
+  /** A renewal has failed and will end the stream, so no more begin. */
+  #hasFailed = false;
   /** The client sends requests faster than it reads responses. */
   #isFull = false;
   #isHalfClosed = false;
@@ -99,8 +110,7 @@ export class KeepAliveCall implements StreamReceiver {
 
   closed(): void {
     this.#caller.isGone = true;
-    this.#queue = [];
-    this.#queueStart = 0;
+    this.#queue.clear();
   }
 
   /**
@@ -127,13 +137,13 @@ export class KeepAliveCall implements StreamReceiver {
   }
 
   get #waitingCount(): number {
-    return this.#queue.length - this.#queueStart;
+    return this.#queue.length + this.#underWay.length - this.#inProgress;
   }
 
   /** Sends finished responses and starts waiting renewals, as far as possible. */
   #advance(): void {
     while (!this.#isFull && !this.#caller.isGone) {
-      const [first] = this.#underWay;
+      const { first } = this.#underWay;
       if (first?.failure !== undefined) {
         this.#end(first.failure);
         return;
@@ -160,32 +170,40 @@ export class KeepAliveCall implements StreamReceiver {
 
   /** Starts the next waiting renewal. Returns false if none is waiting or too many are in progress. */
   #beginNext(): boolean {
-    if (this.#underWay.length >= MAX_UNDER_WAY.value) return false;
-    // The last renewal has failed and will end the stream, so start no more.
-    if (this.#underWay.at(-1)?.failure !== undefined) return false;
-    const id = this.#takeQueued();
-    if (id === undefined) return false;
-    const refusal = this.#refusalOf(id);
-    if (refusal !== undefined) {
-      this.#underWay.push({ id, header: NO_HEADER, ttlSeconds: undefined, failure: refusal });
-      return true;
-    }
-    if (this.#underWay.length === 0 && this.#answerNow(id)) return true;
-    const { renewals, store, headers } = this.#dependencies;
+    const { renewals, slots, store, headers } = this.#dependencies;
+    const id = this.#queue.first;
+    if (id === undefined || this.#hasFailed) return false;
+    if (!slots.takeNow(this.#inProgress < ALWAYS_IN_PROGRESS.value)) return false;
+    this.#queue.shift();
+    this.#inProgress++;
     const header = headers.field(store.revision);
     const pending: Pending = { id, header, ttlSeconds: undefined, failure: undefined };
     this.#underWay.push(pending);
+    const refusal = this.#refusalOf(id);
+    const ttlSeconds = refusal === undefined ? renewals.renewNow(id) : undefined;
+    if (refusal !== undefined || ttlSeconds !== undefined) {
+      this.#finish(pending, ttlSeconds, refusal);
+      return true;
+    }
     renewals.renew(id, this.#caller).then(
       (renewed) => {
-        pending.ttlSeconds = renewed;
+        this.#finish(pending, renewed, undefined);
         this.#advance();
       },
       (error: unknown) => {
-        pending.failure = error ?? new Error('a renewal failed');
+        this.#finish(pending, undefined, error ?? new Error('a renewal failed'));
         this.#advance();
       },
     );
     return true;
+  }
+
+  #finish(pending: Pending, ttlSeconds: number | undefined, failure: unknown): void {
+    pending.ttlSeconds = ttlSeconds;
+    pending.failure = failure;
+    if (failure !== undefined) this.#hasFailed = true;
+    this.#inProgress--;
+    this.#dependencies.slots.release();
   }
 
   #refusalOf(id: bigint): unknown {
@@ -195,20 +213,6 @@ export class KeepAliveCall implements StreamReceiver {
     } catch (error) {
       return error;
     }
-  }
-
-  #takeQueued(): bigint | undefined {
-    const id = this.#queue[this.#queueStart];
-    if (id === undefined) return undefined;
-    this.#queueStart++;
-    if (this.#queueStart === this.#queue.length) {
-      this.#queue.length = 0;
-      this.#queueStart = 0;
-    } else if (this.#queueStart >= MAX_TAKEN_IN_QUEUE.value) {
-      this.#queue = this.#queue.slice(this.#queueStart);
-      this.#queueStart = 0;
-    }
-    return id;
   }
 
   #answer(id: bigint, header: Buffer, ttlSeconds: number): void {

@@ -1,6 +1,7 @@
 import { RenewalAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { Steps } from '../../mvcc/index.js';
 import {
   Lease,
@@ -21,7 +22,7 @@ import type { LeaseLimit } from '../limits/replicated.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { type CallReply, type Reply, unary } from '../rpc.js';
 import { KeepAliveFlood } from './keep-alive-flood.js';
-import { KeepAliveCall, type Renewals } from './lease-keep-alive.js';
+import { KeepAliveCall, MAX_IN_PROGRESS, type Renewals } from './lease-keep-alive.js';
 
 /** Renews leases and reports their remaining time; forwards to the leader where necessary. */
 export type LeaseService = Renewals &
@@ -54,6 +55,7 @@ export function leaseMethods(
   const { auth, access, callers, lessor, store } = server;
   const renewalAccess = new RenewalAccess({ auth, access, leases: lessor, store });
   const flood = new KeepAliveFlood({ clock, store });
+  const slots = new Semaphore(MAX_IN_PROGRESS.value);
   const { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases } = Lease.methods;
   return [
     unary(leaseGrant.path, 'authenticated', (bytes, reply, context) =>
@@ -70,6 +72,7 @@ export function leaseMethods(
         new KeepAliveCall(
           {
             renewals: leases,
+            slots,
             store,
             headers,
             flood,

@@ -1,115 +1,274 @@
-import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
-import { knob } from '../../base/knob.js';
-import { Semaphore } from '../../base/semaphore.js';
+import { BusyInterval } from '../../base/busy-interval.js';
+import { EtcdError } from '../../base/errors.js';
+import { Fifo } from '../../base/fifo.js';
+import { knob, relate } from '../../base/knob.js';
+import { memoryLimitBytes } from '../../base/process-limits.js';
+import type { Scope } from '../../base/scope.js';
+import type { Caller, Lessor } from '../../lease/index.js';
+import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
-import {
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-} from '../../proto/generated/etcdserverpb.js';
-import { LeaseInternalRequest, LeaseInternalResponse } from '../../proto/generated/leasepb.js';
-import type { LeaseTime } from './primary-leases.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
+import { LeaderLink, type LeaseAnswer, type LeaseQuestion, type Outcome } from './leader-link.js';
+import { BATCH_ITEM_BYTES } from './renewal-batch.js';
+import { RequestWindow } from './request-window.js';
 
-/** Limit of concurrent requests, and so of connections, to the leader, and of waiting requests. */
-const MAX_CONCURRENT = knob('lease-forwarding.MAX_CONCURRENT', 16, [1, 2]);
-export const MAX_QUEUED = 50_000;
-/** Size limit of the leader's response. A lease may have many keys, but not this many. */
-const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
-const HEADERS = { 'Content-Type': 'application/protobuf' };
-
+/** Limit of different requests that wait to be sent. Each takes about 1 KiB. */
+export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 1024));
+/** Renewals in one request. */
+const MAX_BATCH = knob('lease-forwarding.MAX_BATCH', 4096, [1, 2]);
+relate('the peer port takes a batch', () => MAX_BATCH.value * BATCH_ITEM_BYTES <= 64 * 1024);
 /**
- * Where to send a request, and how long to wait for the response; undefined if it need not be sent any more. It is
- * determined when a slot is free: while the request waited, another member may have become the leader.
+ * How long renewals are collected, for each batch that is in flight. So about ten connections serve a round trip of
+ * 100 ms, and a leader that hangs gets fifty.
  */
-export type Route = () => { readonly url: string; readonly timeoutMs: number } | undefined;
+const COLLECTING_MS = knob('lease-forwarding.COLLECTING_MS', 2, [0, 20]);
+/** How often failed requests are sent again, and callers are checked for their time limit. */
+const RETRY_MS = knob('lease-forwarding.RETRY_MS', 50, [10]);
+/** How long to wait for the revocation of an expired lease before the leader is asked again. */
+const EXPIRED_WAIT_MS = knob('lease-forwarding.EXPIRED_WAIT_MS', 1000, [0, 50]);
 
-/** The status with which the leader refuses to renew an expired lease that is not revoked yet. etcd never sends it. */
-export const EXPIRED_STATUS = 409;
-
-/** The lease has expired, but its revocation is not applied yet. */
-export class LeaseExpiredError extends RpcError {
-  override readonly name = 'LeaseExpiredError';
+export interface LeaseForwardingDependencies {
+  readonly scope: Scope;
+  readonly lessor: Pick<Lessor, 'get' | 'isPrimary'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader'>;
+  readonly cluster: Pick<Cluster, 'member'>;
+  readonly queries: Pick<ClusterQueries, 'exchange'>;
 }
 
-/** Sends requests about leases, which only the leader can answer, to its peer port. */
+interface Waiter {
+  readonly caller: Caller;
+  readonly deadlineMs: number;
+  readonly resolve: (answer: LeaseAnswer | undefined) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** A question, and all who share its answer. */
+interface Request extends LeaseQuestion {
+  readonly key: bigint | string;
+  waiters: Waiter[];
+}
+
+/**
+ * Sends requests about leases, which only the leader can answer, to its peer port.
+ *
+ * 1. A request waits until it can be sent, and its repeats join it meanwhile. They never join one that is in flight:
+ *    the leader may have renewed the lease before they arrived, and their clients count the TTL from then.
+ * 2. Renewals go in batches, as many at a time as are needed.
+ * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
+ *    renewals if the leader takes no batches.
+ * 4. A request that has failed pauses, and then begins again. After a change of leader, all begin again.
+ */
 export class LeaseForwarding {
-  readonly #queries: Pick<ClusterQueries, 'exchange'>;
-  readonly #slots = new Semaphore(MAX_CONCURRENT.value, MAX_QUEUED);
-  /** Each ends the wait for a request that is under way. */
-  readonly #underWay = new Set<(reason: Error) => void>();
+  readonly #dependencies: LeaseForwardingDependencies;
+  /** Every request that somebody waits for. */
+  readonly #requests = new Set<Request>();
+  /** Those in the two queues, by key. */
+  readonly #unsent = new Map<Request['key'], Request>();
+  readonly #forBatches = new Fifo<Request>();
+  readonly #alone = new Fifo<Request>();
+  /** Each pauses until this time, or until its lease is gone. */
+  readonly #paused = new Map<Request, number>();
+  readonly #checks: BusyInterval;
+  #link: LeaderLink;
+  #window: RequestWindow;
+  #batchesInFlight = 0;
+  #cancelCollecting: (() => void) | undefined;
 
-  constructor(dependencies: { readonly queries: Pick<ClusterQueries, 'exchange'> }) {
-    this.#queries = dependencies.queries;
-  }
-
-  /**
-   * Renews a lease at another member. Returns the TTL in seconds, 0 if the lease does not exist.
-   * @throws EtcdError RequestTooManyRequests, LeaseExpiredError; any other error may be temporary
-   */
-  async renew(route: Route, id: bigint): Promise<number> {
-    const body = await this.#post(route, '/leases', LeaseKeepAliveRequest.encode({ id }));
-    if (body === undefined) return 0;
-    const answer = LeaseKeepAliveResponse.decode(body);
-    if (answer.id !== id) throw unusable('renew id mismatch');
-    return answer.ttl;
-  }
-
-  /**
-   * The remaining time of a lease according to another member; undefined if the lease does not exist.
-   * @throws the same errors as {@link renew}
-   */
-  async timeToLive(route: Route, id: bigint, withKeys: boolean): Promise<LeaseTime | undefined> {
-    const request = { leaseTimeToLiveRequest: { id, keys: withKeys } };
-    const encoded = LeaseInternalRequest.encode(request);
-    const body = await this.#post(route, '/leases/internal', encoded);
-    if (body === undefined) return undefined;
-    const answer = LeaseInternalResponse.decode(body).leaseTimeToLiveResponse;
-    if (answer?.id !== id) throw unusable('TTL id mismatch');
-    const { ttl, grantedTtl, keys } = answer;
-    return { id, ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keys };
-  }
-
-  /** A leader that has lost its power neither answers nor closes its connections. */
-  leaderChanged(): void {
-    for (const giveUp of this.#underWay) giveUp(unusable('there is another leader'));
-  }
-
-  #untilLeaderChanges<T>(answer: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.#underWay.add(reject);
-      void answer.then(resolve, reject).finally(() => this.#underWay.delete(reject));
+  constructor(dependencies: LeaseForwardingDependencies) {
+    const { scope } = dependencies;
+    this.#dependencies = dependencies;
+    this.#link = new LeaderLink(dependencies);
+    this.#window = new RequestWindow(scope, () => this.#send());
+    this.#checks = new BusyInterval(scope, RETRY_MS.value, () => this.#check());
+    scope.onClose(() => {
+      const stopped = new EtcdError('Stopped');
+      for (const { waiters } of this.#takeAll()) for (const { reject } of waiters) reject(stopped);
     });
   }
 
-  /** The body of the response; undefined if the lease does not exist. */
-  async #post(route: Route, path: string, body: Buffer): Promise<Buffer | undefined> {
-    const isFree = await this.#slots.take();
-    if (!isFree) throw new EtcdError('RequestTooManyRequests');
-    try {
-      const target = route();
-      if (target === undefined) throw unusable('there is another leader');
-      const { url, timeoutMs } = target;
-      const exchange = this.#queries.exchange(url, {
-        method: 'POST',
-        path,
-        headers: HEADERS,
-        body,
-        // If the request is sent twice, the lease is renewed twice, which does no harm.
-        reuseConnection: true,
-        timeoutMs,
-        maxAnswerBytes: MAX_ANSWER_BYTES,
-      });
-      const answer = await this.#untilLeaderChanges(exchange);
-      if (answer.status === 404) return undefined;
-      if (answer.status === 200) return answer.body;
-      const text = answer.body.toString('utf8');
-      if (answer.status === EXPIRED_STATUS) throw new LeaseExpiredError(GrpcCode.unknown, text);
-      throw unusable(`unknown error(${text})`);
-    } finally {
-      this.#slots.release();
+  /**
+   * Asks the current leader until it answers. Returns undefined if this member decides about leases by now.
+   * @throws EtcdError NoLeader or Timeout at `deadlineMs`, Canceled, Stopped, RequestTooManyRequests
+   */
+  ask(
+    { kind, id }: LeaseQuestion,
+    caller: Caller,
+    deadlineMs: number,
+  ): Promise<LeaseAnswer | undefined> {
+    return new Promise((resolve, reject) => {
+      if (this.#dependencies.scope.isClosed) throw new EtcdError('Stopped');
+      const key = kind === 'renewal' ? id : `${kind} ${id}`;
+      if (this.#unsent.size >= MAX_QUEUED && !this.#unsent.has(key)) {
+        throw new EtcdError('RequestTooManyRequests');
+      }
+      this.#enqueue({ kind, id, key, waiters: [{ caller, deadlineMs, resolve, reject }] });
+      this.#checks.wake();
+      this.#send();
+    });
+  }
+
+  /** Forgets what is in flight: a leader that has lost its power neither answers nor closes its connections. */
+  leaderChanged(): void {
+    const { scope } = this.#dependencies;
+    this.#link = new LeaderLink(this.#dependencies);
+    this.#window = new RequestWindow(scope, () => this.#send());
+    this.#batchesInFlight = 0;
+    for (const request of this.#takeAll()) this.#enqueue(request);
+    // Raft is still processing its current step.
+    if (this.#requests.size > 0) scope.setImmediate(() => this.#send());
+  }
+
+  #takeAll(): Request[] {
+    const all = [...this.#requests];
+    this.#requests.clear();
+    this.#unsent.clear();
+    this.#forBatches.clear();
+    this.#alone.clear();
+    this.#paused.clear();
+    return all;
+  }
+
+  #enqueue(request: Request, isAlone = request.kind !== 'renewal'): void {
+    const same = this.#unsent.get(request.key);
+    if (same !== undefined) {
+      for (const waiter of request.waiters) same.waiters.push(waiter);
+      this.#requests.delete(request);
+      return;
+    }
+    this.#requests.add(request);
+    this.#unsent.set(request.key, request);
+    (isAlone || !this.#link.takesBatches ? this.#alone : this.#forBatches).push(request);
+  }
+
+  /** The next request that somebody still waits for. */
+  #take(queue: Fifo<Request>): Request | undefined {
+    for (let request = queue.shift(); request !== undefined; request = queue.shift()) {
+      this.#unsent.delete(request.key);
+      if (request.waiters.length > 0) return request;
+      this.#requests.delete(request);
+    }
+    return undefined;
+  }
+
+  /** Undefined if no other member is known to lead. */
+  get #leaderUrls(): readonly string[] | undefined {
+    const { driver, cluster } = this.#dependencies;
+    return driver.isLeader ? undefined : cluster.member(driver.leader)?.peerUrls;
+  }
+
+  #send(): void {
+    const urls = this.#leaderUrls;
+    if (urls === undefined) return;
+    while (this.#window.hasRoom) {
+      const request = this.#take(this.#alone);
+      if (request === undefined) break;
+      void this.#sendAlone(urls, request);
+    }
+    if (this.#forBatches.length === 0) return;
+    if (this.#batchesInFlight === 0) this.#sendBatches();
+    else {
+      this.#cancelCollecting ??= this.#dependencies.scope.setTimeout(
+        () => this.#sendBatches(),
+        COLLECTING_MS.value * this.#batchesInFlight,
+      );
     }
   }
-}
 
-function unusable(reason: string): RpcError {
-  return new RpcError(GrpcCode.unknown, `lease: ${reason}`);
+  #sendBatches(): void {
+    this.#cancelCollecting?.();
+    this.#cancelCollecting = undefined;
+    const urls = this.#leaderUrls;
+    while (urls !== undefined && this.#forBatches.length > 0) {
+      const batch: Request[] = [];
+      while (batch.length < MAX_BATCH.value) {
+        const request = this.#take(this.#forBatches);
+        if (request === undefined) break;
+        batch.push(request);
+      }
+      if (batch.length > 0) void this.#sendBatch(urls, batch);
+    }
+  }
+
+  async #sendBatch(urls: readonly string[], batch: readonly Request[]): Promise<void> {
+    const link = this.#link;
+    this.#batchesInFlight++;
+    const ids = batch.map(({ id }) => id);
+    const outcomes = await link.renewAll(urls, ids);
+    if (link !== this.#link) return;
+    this.#batchesInFlight--;
+    for (const [place, request] of batch.entries()) this.#settle(request, outcomes[place]);
+    this.#send();
+  }
+
+  async #sendAlone(urls: readonly string[], request: Request): Promise<void> {
+    const link = this.#link;
+    const leave = this.#window.enter();
+    const outcome = await link.ask(urls, request);
+    leave(outcome !== 'failed' && outcome !== 'otherUrl');
+    if (link !== this.#link) return;
+    this.#settle(request, outcome);
+    // Without a pause, a leader that refuses connections would be dialed for one request after the other.
+    if (outcome !== 'failed') this.#send();
+  }
+
+  #settle(request: Request, outcome: Outcome = 'failed'): void {
+    const { scope } = this.#dependencies;
+    if (!this.#requests.has(request)) return;
+    if (outcome === 'askAlone') this.#enqueue(request, true);
+    else if (outcome === 'otherUrl') this.#enqueue(request);
+    else if (outcome === 'failed') this.#paused.set(request, scope.nowMs());
+    // The revocation is applied here, too, so there is no need to ask again and again. But it may be applied late.
+    else if (outcome === 'expired')
+      this.#paused.set(request, scope.nowMs() + EXPIRED_WAIT_MS.value + RETRY_MS.value);
+    else {
+      this.#requests.delete(request);
+      for (const { resolve } of request.waiters) resolve(outcome);
+    }
+  }
+
+  /** Returns whether somebody still waits. */
+  #check(): boolean {
+    const { scope, driver, lessor } = this.#dependencies;
+    const nowMs = scope.nowMs();
+    if (!this.#dismissCallers(nowMs)) {
+      this.#takeAll();
+      return false;
+    }
+    if (driver.isLeader && lessor.isPrimary) {
+      for (const { waiters } of this.#takeAll()) {
+        for (const { resolve } of waiters) resolve(undefined);
+      }
+      return false;
+    }
+    for (const [request, untilMs] of this.#paused) {
+      if (untilMs > nowMs && lessor.get(request.id) !== undefined) continue;
+      this.#paused.delete(request);
+      this.#enqueue(request);
+    }
+    this.#send();
+    return true;
+  }
+
+  /** Ends the wait of callers that are gone or out of time. Returns whether others remain. */
+  #dismissCallers(nowMs: number): boolean {
+    const isOver = ({ caller, deadlineMs }: Waiter): boolean =>
+      caller.isGone || deadlineMs <= nowMs;
+    const lacksLeader = !this.#dependencies.driver.isLeader && this.#leaderUrls === undefined;
+    // Callers share the errors, whose stack traces cost more than a renewal.
+    let canceled: Error | undefined;
+    let late: Error | undefined;
+    let isAwaited = false;
+    for (const request of this.#requests) {
+      if (request.waiters.some(isOver)) {
+        canceled ??= new EtcdError('Canceled');
+        late ??= new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
+        for (const { caller, reject } of request.waiters.filter(isOver)) {
+          reject(caller.isGone ? canceled : late);
+        }
+        request.waiters = request.waiters.filter((waiter) => !isOver(waiter));
+      }
+      isAwaited ||= request.waiters.length > 0;
+    }
+    return isAwaited;
+  }
 }

@@ -1,24 +1,16 @@
-import { EtcdError, isEtcdError } from '../../base/errors.js';
-import { knob } from '../../base/knob.js';
+import { EtcdError } from '../../base/errors.js';
 import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
-import type { Cluster } from '../../membership/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import type { LeaseAnswer, LeaseQuestion } from './leader-link.js';
 import type { LeadershipCheck } from './leadership-check.js';
-import { LeaseExpiredError, type LeaseForwarding, type Route } from './lease-forwarding.js';
+import type { LeaseForwarding } from './lease-forwarding.js';
 import {
   type LeaseTime,
   NotPrimaryError,
   PERMANENT_CALLER,
   type PrimaryLeases,
 } from './primary-leases.js';
-
-/** Delay before the next attempt to find or ask the leader. */
-const RETRY_MS = knob('lease-requests.RETRY_MS', 50, [10]);
-/** How long to wait for the revocation of an expired lease before the leader is asked again. */
-const EXPIRED_WAIT_MS = knob('lease-requests.EXPIRED_WAIT_MS', 1000, [0, 50]);
-/** Time limit of a single request to the leader, whose connection may be dead. */
-const MAX_ATTEMPT_MS = 2500;
 
 export interface LeaseRequestsOptions {
   /** Time limit of a request: 5 s plus two election timeouts. */
@@ -27,12 +19,11 @@ export interface LeaseRequestsOptions {
 
 export interface LeaseRequestsDependencies {
   readonly scope: Scope;
-  readonly lessor: Pick<Lessor, 'get' | 'revocationWaits'>;
+  readonly lessor: Pick<Lessor, 'isPrimary'>;
   readonly primary: PrimaryLeases;
   readonly forwarding: LeaseForwarding;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader'>;
+  readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly leadership: Pick<LeadershipCheck, 'confirm'>;
-  readonly cluster: Pick<Cluster, 'member'>;
 }
 
 /**
@@ -62,12 +53,13 @@ export class LeaseRequests {
    */
   async renew(id: bigint, caller: Caller = PERMANENT_CALLER): Promise<number> {
     const { driver, leadership, primary } = this.#dependencies;
-    const isConfirmed = await leadership.confirm();
     // This leader cannot reach the others, so the client should use another member.
-    if (!isConfirmed && driver.isLeader) throw new NotPrimaryError();
-    return await this.#ask(caller, {
-      here: () => undefinedIfDemoted(primary.renew(id, caller)),
-      at: (route) => this.#renewAt(route, id),
+    if (driver.isLeader && !(await leadership.confirm()) && driver.isLeader) {
+      throw new NotPrimaryError();
+    }
+    return await this.#ask({ kind: 'renewal', id }, caller, {
+      here: async () => primary.renewNow(id) ?? (await primary.renew(id, caller)),
+      from: ({ lease }) => lease?.ttlSeconds ?? 0,
     });
   }
 
@@ -80,13 +72,12 @@ export class LeaseRequests {
     withKeys: boolean,
     caller: Caller = PERMANENT_CALLER,
   ): Promise<LeaseTime | undefined> {
-    const { driver, primary, forwarding } = this.#dependencies;
+    const { driver, primary } = this.#dependencies;
     if (driver.isLeader) return await primary.timeToLive(id, withKeys).catch(throwForClient);
-    const found = await this.#ask<{ lease: LeaseTime | undefined }>(caller, {
-      here: () => undefinedIfDemoted(primary.timeToLive(id, withKeys).then((lease) => ({ lease }))),
-      at: async (route) => ({ lease: await forwarding.timeToLive(route, id, withKeys) }),
+    return await this.#ask({ kind: withKeys ? 'timeAndKeys' : 'time', id }, caller, {
+      here: () => primary.timeToLive(id, withKeys),
+      from: ({ lease }) => lease,
     });
-    return found.lease;
   }
 
   /** Whether {@link timeToLiveNow} can answer without waiting. */
@@ -104,81 +95,27 @@ export class LeaseRequests {
     }
   }
 
-  /** If the lease has expired, fails only when it makes sense to ask again. */
-  async #renewAt(route: Route, id: bigint): Promise<number> {
-    const { scope, driver, lessor, forwarding } = this.#dependencies;
-    const { leader } = driver;
-    try {
-      return await forwarding.renew(route, id);
-    } catch (error) {
-      // The revocation is applied here, too, so there is no need to ask the leader again and again. But a new leader
-      // continues the lease, and this member may apply entries late.
-      const isEnding = error instanceof LeaseExpiredError && driver.leader === leader;
-      if (isEnding && lessor.get(id) !== undefined) {
-        const endMs = scope.nowMs() + EXPIRED_WAIT_MS.value;
-        const caller: Caller = {
-          get isGone() {
-            return route() === undefined || scope.nowMs() >= endMs;
-          },
-        };
-        await lessor.revocationWaits.wait(id, caller);
-      }
-      throw error;
-    }
-  }
-
-  /** Asks the current leader until there is a response or the time limit is reached. */
+  /** Asks whoever decides about leases, until there is a response or the time limit is reached. */
   async #ask<T>(
+    question: LeaseQuestion,
     caller: Caller,
-    ask: {
-      /** Undefined: this member is the leader, but has not taken over yet. */
-      readonly here: () => Promise<T | undefined>;
-      readonly at: (route: Route) => Promise<T>;
-    },
+    result: { readonly here: () => Promise<T>; readonly from: (answer: LeaseAnswer) => T },
   ): Promise<T> {
-    const { scope, driver, cluster } = this.#dependencies;
+    const { scope, driver, lessor, forwarding } = this.#dependencies;
     const deadlineMs = scope.nowMs() + this.#timeoutMs;
-    let lacksLeader = false;
-    while (scope.nowMs() < deadlineMs) {
-      if (scope.isClosed) throw new EtcdError('Stopped');
-      if (caller.isGone) throw new EtcdError('Canceled');
-      const urls = driver.isLeader ? [] : cluster.member(driver.leader)?.peerUrls;
-      lacksLeader = urls === undefined;
-      if (driver.isLeader) {
-        const answer = await ask.here();
-        if (answer !== undefined) return answer;
+    for (;;) {
+      try {
+        if (driver.isLeader && lessor.isPrimary) return await result.here();
+      } catch (error) {
+        if (!(error instanceof NotPrimaryError)) throw error;
       }
-      for (const place of (urls ?? []).keys()) {
-        const route = (): ReturnType<Route> => {
-          const url = driver.isLeader ? undefined : cluster.member(driver.leader)?.peerUrls[place];
-          const timeoutMs = Math.min(MAX_ATTEMPT_MS, deadlineMs - scope.nowMs());
-          if (url === undefined || timeoutMs <= 0 || caller.isGone || scope.isClosed)
-            return undefined;
-          return { url, timeoutMs };
-        };
-        try {
-          return await ask.at(route);
-        } catch (error) {
-          if (isEtcdError(error, 'RequestTooManyRequests')) throw error;
-        }
-      }
-      await scope.sleep(RETRY_MS.value);
+      const answer = await forwarding.ask(question, caller, deadlineMs);
+      if (answer !== undefined) return result.from(answer);
     }
-    throw new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
   }
 }
 
 /** Clients retry after LeaderChanged, but not after NotPrimaryError. */
 function throwForClient(error: unknown): never {
   throw error instanceof NotPrimaryError ? new EtcdError('LeaderChanged') : error;
-}
-
-/** The response; undefined if this member does not decide about leases. */
-async function undefinedIfDemoted<T>(answer: Promise<T>): Promise<T | undefined> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (error instanceof NotPrimaryError) return undefined;
-    throw error;
-  }
 }

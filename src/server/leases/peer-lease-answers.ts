@@ -4,8 +4,9 @@ import {
   LeaseKeepAliveResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import { LeaseInternalRequest, LeaseInternalResponse } from '../../proto/generated/leasepb.js';
-import { EXPIRED_STATUS } from './lease-forwarding.js';
+import { EXPIRED_STATUS } from './leader-link.js';
 import { type LeaseTime, NotPrimaryError, type PrimaryLeases } from './primary-leases.js';
+import * as batch from './renewal-batch.js';
 
 /** A response to another member: an encoded message with status 200, a line of text with any other status. */
 export type PeerAnswer =
@@ -36,7 +37,7 @@ export class PeerLeaseAnswers {
   async keepAlive(body: Uint8Array): Promise<PeerAnswer> {
     const request = decoded(() => LeaseKeepAliveRequest.decode(body));
     if (request === undefined) return UNREADABLE;
-    // The other member asks again after the revocation. If it waited here, renewals of other leases would wait too.
+    // The other member asks again after the revocation. If it waited here, it would hold a connection.
     const primary = this.#primary;
     if (primary.isEnding(request.id)) return EXPIRED;
     const caller = {
@@ -54,6 +55,21 @@ export class PeerLeaseAnswers {
       if (isEtcdError(error, 'TimeoutWaitAppliedIndex')) return TOO_SLOW;
       return { status: 400, text: errorText(error) };
     }
+  }
+
+  /** Handles a batch of renewals, as in `renewal-batch.ts`. It waits for nothing that concerns only some of them. */
+  async keepAllAlive(body: Uint8Array): Promise<PeerAnswer> {
+    const ids = batch.decodeBatch(body);
+    if (ids === undefined) return UNREADABLE;
+    const primary = this.#primary;
+    const isPrimary = await primary.confirm();
+    const ttls = ids.map((id) => {
+      if (!isPrimary) return batch.NOT_PRIMARY;
+      const ttl = primary.renewNow(id);
+      if (ttl !== undefined) return BigInt(ttl);
+      return primary.isEnding(id) ? batch.EXPIRED : batch.MUST_WAIT;
+    });
+    return { status: 200, body: batch.encodeBatch(ttls) };
   }
 
   /** Handles an encoded LeaseInternalRequest. */

@@ -73,6 +73,11 @@ export class PrimaryLeases {
     return this.#lessor.renew(id);
   }
 
+  /** Whether this member decides about leases; asks the other members if necessary. */
+  async confirm(): Promise<boolean> {
+    return (await this.#leadership.confirm()) && this.#lessor.isPrimary;
+  }
+
   /** Whether a lease has expired but still exists. Only the primary knows that. */
   isEnding(id: bigint): boolean {
     const lease = this.#lessor.isPrimary ? this.#lessor.get(id) : undefined;

@@ -1,0 +1,68 @@
+import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
+import { forwardingConnections, maxOpenFiles } from '../../base/process-limits.js';
+
+/** The size of a new window, and its limit if the leader is near. */
+const FIRST_SIZE = knob('request-window.FIRST_SIZE', 128, [1, 2]);
+/** More requests than one thread can send. A window that is larger than this rate needs would only cost connections. */
+const REQUESTS_PER_MS = 8;
+/** A request that takes this long, plus four round trips, waits for something at the leader. */
+const OVERDUE_MS = knob('request-window.OVERDUE_MS', 100, [1]);
+/** Each request needs a connection, whether it is overdue or not. */
+const MAX_CONNECTIONS = knob(
+  'request-window.MAX_CONNECTIONS',
+  forwardingConnections(maxOpenFiles()),
+  [2, 4],
+);
+
+/**
+ * Decides how many requests for single leases may be in flight to one leader. The window grows with each response, up
+ * to what the round trip needs, and shrinks with each failure. An overdue request gives up its place: an etcd answers
+ * for an expired lease only after the revocation.
+ */
+export class RequestWindow {
+  readonly #clock: Clock;
+  readonly #widened: () => void;
+  #size = FIRST_SIZE.value;
+  #inFlight = 0;
+  #overdue = 0;
+  /** The shortest so far, because load adds to the others. */
+  #roundTripMs: number | undefined;
+
+  /** `widened` is called when a request has become overdue. */
+  constructor(clock: Clock, widened: () => void) {
+    this.#clock = clock;
+    this.#widened = widened;
+  }
+
+  get hasRoom(): boolean {
+    return this.#inFlight - this.#overdue < this.#size && this.#inFlight < MAX_CONNECTIONS.value;
+  }
+
+  /** Counts a request, until the returned function is called. */
+  enter(): (isAnswered: boolean) => void {
+    const sentAtMs = this.#clock.nowMs();
+    let isOverdue = false;
+    this.#inFlight++;
+    const cancel = this.#clock.setTimeout(
+      () => {
+        isOverdue = true;
+        this.#overdue++;
+        this.#widened();
+      },
+      OVERDUE_MS.value + 4 * (this.#roundTripMs ?? OVERDUE_MS.value),
+    );
+    return (isAnswered) => {
+      cancel();
+      this.#inFlight--;
+      if (isOverdue) this.#overdue--;
+      if (isAnswered) this.#grow(this.#clock.nowMs() - sentAtMs);
+      else this.#size = Math.max(1, this.#size - 1);
+    };
+  }
+
+  #grow(tookMs: number): void {
+    this.#roundTripMs = Math.min(this.#roundTripMs ?? tookMs, tookMs);
+    this.#size = Math.min(this.#size + 1, FIRST_SIZE.value + REQUESTS_PER_MS * this.#roundTripMs);
+  }
+}
