@@ -92,8 +92,8 @@ export class Lessor {
   readonly #queue = new ExpiryQueue<Lease>();
   /** Leases with a checkpoint that was proposed after the last {@link clearCheckpoint}. */
   readonly #beingCheckpointed = new Set<bigint>();
-  /** How many calls of {@link clearCheckpoint} are under way, by lease. */
-  readonly #clearings = new Map<bigint, number>();
+  /** The calls of {@link clearCheckpoint} that are under way, by lease. */
+  readonly #clearings = new Map<bigint, Promise<void>>();
   #isPrimary = false;
   /** When the leases' time was stopped, and how long it had been stopped before. */
   #pausedSinceMs: number | undefined;
@@ -328,17 +328,16 @@ export class Lessor {
   /**
    * Calls `clear`, which resolves when its checkpoint of 0 is applied. No other checkpoint is proposed meanwhile: it
    * would follow in the log, and take from the next leader the time that a renewal promises.
+   * Later calls share the result of one that is under way.
    */
-  async clearCheckpoint(id: bigint, clear: () => Promise<void>): Promise<void> {
-    this.#clearings.set(id, (this.#clearings.get(id) ?? 0) + 1);
-    try {
-      await clear();
-      this.#beingCheckpointed.delete(id);
-    } finally {
-      const others = (this.#clearings.get(id) ?? 1) - 1;
-      if (others === 0) this.#clearings.delete(id);
-      else this.#clearings.set(id, others);
-    }
+  clearCheckpoint(id: bigint, clear: () => Promise<void>): Promise<void> {
+    const clearing =
+      this.#clearings.get(id) ??
+      clear()
+        .then(() => void this.#beingCheckpointed.delete(id))
+        .finally(() => this.#clearings.delete(id));
+    this.#clearings.set(id, clearing);
+    return clearing;
   }
 
   /** Whether the next leader may find a checkpoint of this lease, and then grant it only that much time. */

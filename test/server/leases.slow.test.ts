@@ -1031,6 +1031,19 @@ describe('Lease checkpoints', () => {
     assert.equal(leases.requests.renewNow(1n), 900);
   });
 
+  it('are cleared by one entry, however many renewals wait for that', async () => {
+    const { leases, lessor, lead, state } = createMember();
+    lead();
+    lessor.grant(1n, 900);
+    lessor.checkpoint(1n, 10);
+    state.unapplied = [];
+    const renewals = Array.from({ length: 50 }, () => leases.requests.renew(1n));
+    await settle();
+    for (const apply of state.unapplied) apply();
+    assert.deepEqual(await Promise.all(renewals), new Array(50).fill(900));
+    assert.deepEqual(checkpointsOf(state.proposed), [[1n, 0]]);
+  });
+
   it('are not planned for leases that are revoked', () => {
     const { clock, lessor, lead } = createMember();
     let timesDue = 0;
