@@ -4,8 +4,8 @@ import { forwardingConnections, maxOpenFiles } from '../../base/process-limits.j
 
 /** The size of a new window, and its limit if the leader is near. */
 const FIRST_SIZE = knob('request-window.FIRST_SIZE', 128, [1, 2]);
-/** More requests than one thread can send. A window that is larger than this rate needs would only cost connections. */
-const REQUESTS_PER_MS = 8;
+/** About what one thread can send, at 0.15 ms each. A larger window than this rate needs would only add delay. */
+const REQUESTS_PER_MS = 6;
 /** A request that takes this long, plus four round trips, waits for something at the leader. */
 const OVERDUE_MS = knob('request-window.OVERDUE_MS', 100, [1]);
 /** Each request needs a connection, whether it is overdue or not. */
