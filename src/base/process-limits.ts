@@ -25,9 +25,10 @@ export function maxOpenFiles(): number {
   return limit === undefined || limit < 0 ? Number.POSITIVE_INFINITY : limit;
 }
 
-/** How many connections a follower may open to the leader for requests about single leases. */
+/** How many connections a follower may open to the leader for requests about single leases. Each takes up to 64 KiB. */
 export function forwardingConnections(openFiles: number): number {
-  return Math.min(4096, Math.max(16, Math.floor(openFiles / 16)));
+  const fitting = memoryLimitBytes(256 << 20, 1 / 8) / (64 << 10);
+  return Math.max(16, Math.floor(Math.min(fitting, openFiles / 16)));
 }
 
 let ownGroup: GroupMemory | undefined;

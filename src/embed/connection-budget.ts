@@ -32,12 +32,12 @@ export function connectionBudget(maxOpenFiles: number): ConnectionBudget {
   if (maxOpenFiles <= RESERVED_FILES) throw tooFew(maxOpenFiles);
   const available = maxOpenFiles - RESERVED_FILES;
   const side = Math.min(MAX_SIDE_CONNECTIONS, Math.ceil(available * SIDE_SHARE));
-  // The reserved files include the fewest that a follower gets.
+  // A follower opens these connections, and a leader accepts them. The reserved files include the fewest.
   const forwarding = forwardingConnections(maxOpenFiles) - forwardingConnections(0);
   return {
     // Clients may wait for an event for days, so their connections stay, however silent they are.
     client: new ConnectionLimit(Math.max(1, available - 2 * side - forwarding)),
-    peer: new ConnectionLimit(side, { replacesSilent: true }),
+    peer: new ConnectionLimit(side + forwarding, { replacesSilent: true }),
     metrics: new ConnectionLimit(side, { replacesSilent: true }),
   };
 }

@@ -164,7 +164,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'each stream continues with 16 at a time',
     ],
     [
-      'connections of a follower for single lease requests; at most 1/16 of the open files',
+      'connections of a follower for single lease requests; at most 1/16 of the open files, and one for 512 KiB of the memory',
       count(forwardingConnections(Number.POSITIVE_INFINITY)),
       'others wait',
     ],
@@ -232,6 +232,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     [
       'connections of peers, and of probes; fewer with few open files',
       count(connectionBudget.MAX_SIDE_CONNECTIONS),
+      'a silent one is replaced',
+    ],
+    [
+      'further connections of peers, for single lease requests; fewer with few open files or little memory',
+      count(forwardingConnections(Number.POSITIVE_INFINITY) - forwardingConnections(0)),
       'a silent one is replaced',
     ],
     ['time for the first bytes', time(listener.FIRST_BYTES_TIMEOUT_MS), 'closed'],
