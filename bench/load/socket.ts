@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as connectTcp, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 
 /** What a client shows a server over mutual TLS; paths of PEM files. */
 export interface ClientTls {
@@ -18,6 +18,23 @@ const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY
 
 /** All plain sockets read into this: a new buffer for every 64 KiB costs a lister as much CPU time as its server. */
 const INPUT = Buffer.allocUnsafeSlow(512 * 1024);
+
+/** Loading the certificates costs a client more than its handshake, so it is done once. */
+const contexts = new WeakMap<ClientTls, SecureContext>();
+
+function contextOf(tls: ClientTls): SecureContext {
+  const context =
+    contexts.get(tls) ??
+    createSecureContext({
+      ca: readFileSync(tls.caFile),
+      cert: readFileSync(tls.certFile),
+      key: readFileSync(tls.keyFile),
+      ciphers: CIPHERS,
+      minVersion: 'TLSv1.3',
+    });
+  contexts.set(tls, context);
+  return context;
+}
 
 /**
  * Connects to 127.0.0.1, with `tls` over mutual TLS, and says HTTP/2 by ALPN then. Listen for `data` at once; a chunk
@@ -37,11 +54,7 @@ export async function openSocket(port: number, tls: ClientTls | undefined): Prom
   const socket = connectTls({
     host: '127.0.0.1',
     port,
-    ca: readFileSync(tls.caFile),
-    cert: readFileSync(tls.certFile),
-    key: readFileSync(tls.keyFile),
-    ciphers: CIPHERS,
-    minVersion: 'TLSv1.3',
+    secureContext: contextOf(tls),
     ALPNProtocols: ['h2'],
   });
   socket.setNoDelay(true);
