@@ -3,6 +3,7 @@
  * goes on beside others says when it is ready and ends when it is told to.
  */
 import { runAroundCallJob } from './around-call-load.js';
+import { runBusyJob } from './busy-load.js';
 import { runFanOutJob } from './fan-out-load.js';
 import type { Job, ResultOf } from './jobs.js';
 import { runKeepAliveJob } from './keep-alive-load.js';
@@ -25,9 +26,11 @@ function run(job: Job): Promise<ResultOf<Job>> {
       return runResumeJob(job);
     case 'around-call':
       return runAroundCallJob(job);
+    case 'busy':
     case 'fan-out': {
       const stopped = new Promise<void>((resolve) => process.once('message', () => resolve()));
-      return runFanOutJob(job, { stopped, ready: () => process.send?.({ ready: true }) });
+      const control = { stopped, ready: () => process.send?.({ ready: true }) };
+      return job.kind === 'busy' ? runBusyJob(job, control) : runFanOutJob(job, control);
     }
   }
 }

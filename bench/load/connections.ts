@@ -20,13 +20,15 @@ export class Connections {
 
   async open(count: number, port = this.job.port): Promise<LoadConnection[]> {
     const opened: LoadConnection[] = [];
-    for (let index = 0; index < count; index++) {
-      const connection = await LoadConnection.open(port, this.job.tls, this.job.token);
-      connection.onFailure = this.fail;
-      this.all.push(connection);
-      opened.push(connection);
-    }
+    for (let index = 0; index < count; index++) opened.push(await this.openOne(port));
     return opened;
+  }
+
+  async openOne(port = this.job.port): Promise<LoadConnection> {
+    const connection = await LoadConnection.open(port, this.job.tls, this.job.token);
+    connection.onFailure = this.fail;
+    this.all.push(connection);
+    return connection;
   }
 
   readonly fail = (error: Error): void => this.reject(error);

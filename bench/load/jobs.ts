@@ -95,6 +95,13 @@ export interface FanOutJob extends JobBase, WatchShape {
   intervalMs: number;
 }
 
+/** Clients that keep a server busy until the job is told to stop. */
+export interface BusyJob extends JobBase {
+  kind: 'busy';
+  clients: number;
+  calls: 'gateway-reads' | 'puts';
+}
+
 /** Puts before, during and after a single other call. */
 export interface AroundCallJob extends JobBase, Pacing {
   kind: 'around-call';
@@ -134,6 +141,7 @@ export type Job =
   | KeepAliveJob
   | ResumeJob
   | FanOutJob
+  | BusyJob
   | AroundCallJob;
 
 /** What a job results in. */

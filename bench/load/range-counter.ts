@@ -17,6 +17,7 @@ export class RangeCounter {
   revision = 0;
   hasMore = false;
   readonly #isStream: boolean;
+  readonly #countedTag: number;
   /** All positions count from the beginning of the answer. */
   #position = 0;
   #receivedBytes = 0;
@@ -29,7 +30,9 @@ export class RangeCounter {
   #varint = 0;
   #scale = 1;
 
-  constructor(isStream: boolean) {
+  /** With the tag of a WatchResponse's events, `keys` counts those. */
+  constructor(isStream: boolean, countedTag = KVS_TAG) {
+    this.#countedTag = countedTag;
     this.#isStream = isStream;
   }
 
@@ -78,7 +81,7 @@ export class RangeCounter {
     } else if ((tag & 7) === LENGTH_DELIMITED) {
       this.#position += value;
     }
-    if (tag === KVS_TAG) {
+    if (tag === this.#countedTag) {
       this.keys++;
       this.sizeBytes += value;
     }

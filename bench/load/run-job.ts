@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { endWithUs } from '../children.js';
-import type { FanOutJob, Job, JobResult, ResultOf } from './jobs.js';
+import type { BusyJob, FanOutJob, Job, JobResult, ResultOf } from './jobs.js';
 
 const CHILD = fileURLToPath(new URL('./child.js', import.meta.url));
 const READY_TIMEOUT_MS = 120_000;
@@ -25,7 +25,7 @@ export interface BackgroundJob {
 }
 
 /** Starts a job that goes on beside others; resolves when it is ready. */
-export async function startBackgroundJob(job: FanOutJob): Promise<BackgroundJob> {
+export async function startBackgroundJob(job: FanOutJob | BusyJob): Promise<BackgroundJob> {
   const child = startChild(job);
   const result = resultOf<JobResult>(child);
   // It may fail long before anybody asks for it.

@@ -1,4 +1,8 @@
-import type { LoadConnection, StreamReceiver } from './connection.js';
+import type { BodyWriter, LoadConnection, StreamReceiver } from './connection.js';
+
+export function writerOf(body: Buffer): BodyWriter {
+  return { maxSizeBytes: body.length, write: (out, offset) => offset + body.copy(out, offset) };
+}
 
 /** One call on a connection that is open; hands its DATA frames on, and resolves at its end. */
 export function streamOn(
@@ -8,11 +12,7 @@ export function streamOn(
   data: StreamReceiver['data'],
 ): Promise<void> {
   return new Promise((end) => {
-    const writer = {
-      maxSizeBytes: body.length,
-      write: (out: Buffer, offset: number) => offset + body.copy(out, offset),
-    };
-    connection.unary(path, writer, { data, end });
+    connection.unary(path, writerOf(body), { data, end });
     connection.flush();
   });
 }

@@ -2,8 +2,9 @@ import { Watch } from '../../src/proto/generated/etcdserverpb.js';
 import type { LoadConnection, StreamReceiver } from './connection.js';
 import type { WatchShape } from './jobs.js';
 import { FieldCursor, MessageReader } from './messages.js';
+import { writerOf } from './single-call.js';
 
-const EVENTS_TAG = 0x5a;
+export const EVENTS_TAG = 0x5a;
 const CREATED_TAG = 0x18;
 const CANCELED_TAG = 0x20;
 const EVENT_KV_TAG = 0x12;
@@ -43,11 +44,7 @@ export function createWatchers(
     startRevision: watched.startRevision ?? 0,
     prevKv: watched.prevKv ?? false,
   };
-  const create = Watch.methods.watch.request.encode({ createRequest });
-  const body = {
-    maxSizeBytes: create.length,
-    write: (out: Buffer, offset: number) => offset + create.copy(out, offset),
-  };
+  const body = writerOf(Watch.methods.watch.request.encode({ createRequest }));
   for (const connection of connections) {
     for (let stream = 0; stream < shape.streamsPerConnection; stream++) {
       const receiver = new EventReceiver(connection, listener);

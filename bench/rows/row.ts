@@ -6,6 +6,7 @@ import { runH2load } from '../h2load.js';
 import type {
   AroundCallJob,
   AroundResult,
+  BusyJob,
   FanOutJob,
   Job,
   JobBase,
@@ -50,7 +51,7 @@ const JOB_TIMEOUT_MARGIN_MS = 120_000;
 const JOB_TIMEOUT_PER_REQUEST_MS = 1;
 
 /** Those with one result that run to their end. */
-type PlainJob = Exclude<Job, AroundCallJob | FanOutJob>;
+type PlainJob = Exclude<Job, AroundCallJob | FanOutJob | BusyJob>;
 type WithoutServer<T> = T extends JobBase ? Omit<T, keyof JobBase> : never;
 
 /** What a row has at hand: the server it measures and the loads it can put on it. */

@@ -69,7 +69,7 @@ export class DelayedNetwork {
     // The rule for local addresses has to come after ours.
     ip('rule add priority 2 lookup local');
     ip('rule delete priority 0');
-    network.#carry('ipproto icmp');
+    network.#changeRule('add', 'ipproto icmp');
     return network;
   }
 
@@ -81,16 +81,25 @@ export class DelayedNetwork {
   carryPort(port: number): void {
     if (this.#ports.has(port)) return;
     this.#ports.add(port);
-    this.#carry(`dport ${port}`);
-    this.#carry(`sport ${port}`);
+    this.#changeRule('add', `dport ${port}`);
+    this.#changeRule('add', `sport ${port}`);
+  }
+
+  /** Undoes `carryPort`, since later servers get the same ports again. */
+  releasePorts(): void {
+    for (const port of this.#ports) {
+      this.#changeRule('delete', `dport ${port}`);
+      this.#changeRule('delete', `sport ${port}`);
+    }
+    this.#ports.clear();
   }
 
   carryEverything(): void {
-    this.#carry('to 127.0.0.0/8');
+    this.#changeRule('add', 'to 127.0.0.0/8');
   }
 
-  #carry(selector: string): void {
+  #changeRule(action: 'add' | 'delete', selector: string): void {
     // `iif lo` matches what a process sends, but not what the device returns.
-    ip(`rule add priority 1 iif lo ${selector} lookup ${ROUTING_TABLE}`);
+    ip(`rule ${action} priority 1 iif lo ${selector} lookup ${ROUTING_TABLE}`);
   }
 }
