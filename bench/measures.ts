@@ -18,6 +18,8 @@ export const MEASURES = {
   followerP99Ms: { title: 'at a follower: p99, ms', better: 'lower' },
   slowFollowerP50Ms: { title: 'at the slow follower: p50, ms', better: 'lower' },
   slowFollowerP99Ms: { title: 'at the slow follower: p99, ms', better: 'lower' },
+  workSeconds: { title: 'time, s', better: 'lower' },
+  tenfoldSeconds: { title: 'ten times the work: time, s', better: 'lower' },
   recoveryMs: { title: 'time, ms', better: 'lower' },
   cpuPerWriteMs: { title: 'CPU time per write, ms', better: 'lower' },
   memberMegabytes: { title: 'memory of one member, MB', better: 'lower' },
@@ -52,6 +54,14 @@ export const MEASURES = {
   greedyServed: { title: 'answers or events for the greedy clients', better: 'higher' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },
   cpuSeconds: { title: 'server CPU s', better: 'lower' },
+  tenfoldCpuSeconds: { title: 'ten times the work: server CPU s', better: 'lower' },
+  cpuGrowth: { title: 'CPU time of ten times the work ÷ once', better: 'none' },
+  lists: { title: 'lists', better: 'none' },
+  transactions: { title: 'transactions', better: 'none' },
+  backgroundPerSecond: { title: 'calls/s of the busy clients', better: 'none' },
+  lostLeases: { title: 'lost leases', better: 'lower' },
+  leases: { title: 'of all leases', better: 'none' },
+  elections: { title: 'elections', better: 'lower' },
   writtenMegabytes: { title: 'written to the device, MB', better: 'lower' },
   fillWrittenMegabytes: { title: 'the fill: written to the device, MB', better: 'lower' },
   fillCpuSeconds: { title: 'the fill: server CPU s', better: 'lower' },
@@ -164,6 +174,9 @@ const COUNTS: readonly MeasureName[] = [
   'silentEtcdctlWatches',
   'endedMembers',
   'lostElections',
+  'lostLeases',
+  'leases',
+  'elections',
 ];
 
 export const isCount = (name: MeasureName): boolean => COUNTS.includes(name);

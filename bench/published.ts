@@ -2,7 +2,14 @@
 import { formatNumber } from './format.js';
 import { figureOf, type MeasureName } from './measures.js';
 import { type BenchmarkName, failuresOf, type RowResult, type Run } from './results.js';
-import { describeRun, FULL_ROUNDS, markdownTable, medianRatio, renderTable } from './table.js';
+import {
+  describeRun,
+  FULL_ROUNDS,
+  markdownTable,
+  medianRatio,
+  renderScaledTable,
+  renderTable,
+} from './table.js';
 
 /** A table of bench/README.md. */
 interface Section {
@@ -10,6 +17,10 @@ interface Section {
   readonly rows: Readonly<Record<string, readonly MeasureName[]>>;
   /** It shows events rather than speeds: it has no ratios, and one round is enough. */
   readonly isStory?: boolean;
+  /** It has one line for each row, with both of the row's sizes. */
+  readonly isScaled?: boolean;
+  /** Default: {@link FULL_ROUNDS}. */
+  readonly fewestRounds?: number;
   /** How the title of the first column begins; default: `etcd`. */
   readonly base?: string;
 }
@@ -18,6 +29,7 @@ const LATENCY = ['p50Ms', 'p99Ms'] as const;
 const RATE = ['requestsPerSecond', 'p99Us', 'cpuSecondsPer1000'] as const;
 const SLOW_DISK = ['sickWriteP50Ms', 'writeP99Ms', 'longestCallMs', 'failures', 'calls'] as const;
 const LOST_LEADER = ['longestCallMs', 'failures', 'calls'] as const;
+const SCALED = ['workSeconds', 'tenfoldSeconds', 'cpuGrowth'] as const;
 const FULL_DISK = ['apiFailures', 'apiCalls', 'apiLongestCallMs', 'silentWatches'] as const;
 
 export const SECTIONS: Readonly<Record<BenchmarkName, Section>> = {
@@ -61,6 +73,17 @@ export const SECTIONS: Readonly<Record<BenchmarkName, Section>> = {
       'cluster-put-16x4': RATE,
       'cluster-put-1x1': RATE,
       'cluster-idle': ['idleCpuMsPerSecond', 'memberMegabytes'],
+    },
+  },
+  bursts: {
+    isScaled: true,
+    fewestRounds: 3,
+    rows: {
+      deletion: SCALED,
+      'catch-up': SCALED,
+      comparisons: SCALED,
+      'distant-leases': SCALED,
+      'new-clients': SCALED,
     },
   },
   'consistent-lists': {
@@ -163,10 +186,10 @@ const HEADLINE: readonly [title: string, BenchmarkName, row: string, MeasureName
 export function checkPublishable(
   run: Pick<Run, 'benchmark' | 'quick' | 'rounds' | 'titles'>,
 ): void {
-  const { isStory = false, base = 'etcd' } = SECTIONS[run.benchmark];
+  const { isStory = false, fewestRounds = FULL_ROUNDS, base = 'etcd' } = SECTIONS[run.benchmark];
   if (run.quick) throw new Error('the READMEs take only full runs, not quick ones');
-  if (!isStory && run.rounds < FULL_ROUNDS) {
-    throw new Error(`the READMEs take only runs of at least ${FULL_ROUNDS} rounds`);
+  if (!isStory && run.rounds < fewestRounds) {
+    throw new Error(`the READMEs take only runs of at least ${fewestRounds} rounds`);
   }
   const [first, ...others] = run.titles;
   if (!first?.startsWith(base) || others.join() !== 'kvorum') {
@@ -217,13 +240,15 @@ export function renderSection(runs: readonly Run[], benchmark: BenchmarkName): B
   const section = SECTIONS[benchmark];
   const wanted = Object.keys(section.rows).map((row) => [benchmark, row] as const);
   return blockOf(runs, wanted, (titles, rows, sources) => {
-    const table = renderTable(
-      { titles, rows },
-      {
-        measuresOf: ({ name }) => section.rows[name] ?? [],
-        describeRatios: section.isStory ? undefined : medianRatio,
-      },
-    );
+    const table = section.isScaled
+      ? renderScaledTable({ titles, rows })
+      : renderTable(
+          { titles, rows },
+          {
+            measuresOf: ({ name }) => section.rows[name] ?? [],
+            describeRatios: section.isStory ? undefined : medianRatio,
+          },
+        );
     return [table, ...sources.map(describeRun)].join('\n\n');
   });
 }

@@ -10,6 +10,7 @@ export const RESULTS_DIRECTORY = join(repositoryRoot, 'bench', 'results');
 export type BenchmarkName =
   | 'surroundings'
   | 'loopback'
+  | 'bursts'
   | 'consistent-lists'
   | 'sick-member'
   | 'hung-disk'

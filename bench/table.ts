@@ -88,6 +88,31 @@ export function renderTable(
   );
 }
 
+/** A line for each row of two contenders: its times at both sizes with their ratios, and how its CPU time grows. */
+export function renderScaledTable({ titles, rows }: Pick<Run, 'titles' | 'rows'>): string {
+  const lines = rows.map(({ title, columns }) => {
+    const [base = [], other = []] = columns.map(({ rounds }) => rounds);
+    const times = (name: MeasureName): string[] => [
+      ...[base, other].map((rounds) => formatNumber(figureOf(rounds, name))),
+      formatRatio(median(ratiosOf(other, base, name))),
+    ];
+    const growths = [base, other].map(
+      (rounds) => `×${formatNumber(figureOf(rounds, 'cpuGrowth'))}`,
+    );
+    return [title, ...times('workSeconds'), ...times('tenfoldSeconds'), ...growths];
+  });
+  const timeTitles = (size: string): string[] => [
+    ...titles.map((title) => `${size}: ${title}, s`),
+    'ratio',
+  ];
+  const growthTitles = titles.map((title) => `CPU growth: ${title}`);
+  return markdownTable(
+    ['load'],
+    [...timeTitles('1×'), ...timeTitles('10×'), ...growthTitles],
+    lines,
+  );
+}
+
 /** Where, of what and how a run was made. */
 export function describeRun({ machine, command, startedAt, rounds }: Run): string {
   return [

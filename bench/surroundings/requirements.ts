@@ -53,6 +53,8 @@ export const FOR_ROWS: readonly Requirement[] = [
   program('fio', 'fio'),
 ];
 
+export const FOR_BURSTS: readonly Requirement[] = [...FOR_DELAY, program('openssl', 'openssl')];
+
 /** A sentence that names all that is missing; undefined if nothing is. */
 export function describeMissing(requirements: readonly Requirement[]): string | undefined {
   const missing = requirements.filter((each) => !each.isMet()).map(({ title }) => title);

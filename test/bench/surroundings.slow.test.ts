@@ -5,6 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import { BURSTS } from '../../bench/bursts/rows.js';
 import type { Run } from '../../bench/results.js';
 import { describeMissing, FOR_ROWS } from '../../bench/surroundings/requirements.js';
 import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
@@ -13,6 +14,7 @@ import { waitUntil } from '../support/wait.js';
 
 const PROGRAMS = join(repositoryRoot, 'dist', 'bench', 'surroundings');
 const QUICK_RUN = [join(PROGRAMS, 'main.js'), '--quick', '--alone'];
+const BURSTS_PROGRAM = join(repositoryRoot, 'dist', 'bench', 'bursts', 'main.js');
 const skip = describeMissing(FOR_ROWS) ?? false;
 
 function directoryOf(context: TestContext): string {
@@ -62,6 +64,18 @@ test('a quick run checks its surroundings, and no row beats the round trip', {
     assert.ok((p99Ms ?? recoveryMs ?? 0) >= 30, name);
   }
 });
+
+for (const { name, isScaled } of BURSTS.rows) {
+  test(`a quick run of the burst ${name} gives its measures`, { skip }, async (context) => {
+    const path = join(directoryOf(context), 'results.json');
+    const args = [BURSTS_PROGRAM, '--quick', '--alone', `--output=${path}`, name];
+    await promisify(execFile)(process.execPath, args);
+    const { rows } = JSON.parse(readFileSync(path, 'utf8')) as Run;
+    const measures = rows[0]?.columns[0]?.rounds[0] ?? {};
+    assert.ok((measures.workSeconds ?? measures.leases ?? 0) > 0);
+    if (isScaled) assert.ok((measures.tenfoldSeconds ?? 0) > 0 && (measures.cpuGrowth ?? 0) > 0);
+  });
+}
 
 test('an interrupted run leaves no process, loop device or file', { skip }, async (context) => {
   const directory = directoryOf(context);

@@ -137,6 +137,20 @@ test('the README shows p50 and both p99 of small-cluster', () => {
   );
 });
 
+test('a load with two sizes is one line, and three rounds publish it', () => {
+  const column = (workSeconds: number, tenfoldSeconds: number, cpuGrowth: number): Column => ({
+    rounds: [{ workSeconds, tenfoldSeconds, cpuGrowth }],
+  });
+  const columns = [column(2, 40, 15), column(1, 10, 9.5)];
+  const rows = runOf('bursts').rows.map((row) => ({ ...row, columns }));
+  const run = runOf('bursts', { rows, rounds: 3 });
+  checkPublishable(run);
+  assert.equal(
+    sectionOf('bursts', run).split('\n')[2],
+    '| deletion | 2 | 1 | ×0.50 | 40 | 10 | ×0.25 | ×15 | ×9.5 |',
+  );
+});
+
 test('--readme runs the rows that are published', () => {
   const names = readCommandLine(['--readme']).rows.map(({ name }) => name);
   assert.deepEqual(names, Object.keys(SECTIONS.loopback.rows));
