@@ -43,12 +43,16 @@ interface Middle {
 /**
  * Brings lagging watchers up to date, all of them in one {@link Pass} over the changes:
  *
- * 1. The pass starts at the smallest revision that a watcher needs. Watchers that arrive meanwhile
- *    join it, or wait for the next one if they need revisions that it has left behind.
+ * 1. The pass starts at the smallest revision that a watcher needs, and skips what none needs.
+ *    Watchers that arrive meanwhile join it, or wait for the next one if they need revisions that
+ *    it has left behind. So does a watcher whose stream was full for a moment.
  * 2. Each turn feeds it some changes, from memory if possible, otherwise from the record store. A
  *    revision with very many changes takes several turns; until it is complete, none of its events
  *    is sent and nobody joins.
  * 3. When the pass reaches the newest revision, its watchers are synced in the same step.
+ *
+ * If all watchers have left a pass, the next one goes on with those further ahead, and only then returns to the
+ * oldest. So slow streams far behind keep no one waiting.
  *
  * A failed read, or a compaction in the middle of a revision, ends the pass. Its watchers start a
  * new one from where they are.
@@ -65,6 +69,8 @@ export class CatchUp {
   private later = new Set<Watcher>();
   /** Where to continue in a revision with more changes than one turn allows. */
   private middle: Middle | undefined;
+  /** The store's revision when a pass last began with the oldest watcher. Passes return to that one from here. */
+  private returnRevision = 0;
   private isRunning = false;
   /** Number of failed reads since the cursor last moved. */
   private failures = 0;
@@ -104,6 +110,7 @@ export class CatchUp {
     this.pass.takeReceivers();
     this.arriving.clear();
     this.later.clear();
+    this.returnRevision = 0;
     this.isRunning = false;
     this.epoch++;
   }
@@ -230,6 +237,7 @@ export class CatchUp {
       else this.later.add(watcher);
     }
     if (this.pass.cursor < this.dependencies.space.compactedRevision) this.skipCompacted();
+    this.pass.skipUnneeded();
     return true;
   }
 
@@ -239,11 +247,23 @@ export class CatchUp {
       this.arriving = this.later;
       this.later = new Set();
     }
-    let first = Number.POSITIVE_INFINITY;
-    for (const watcher of this.arriving) first = Math.min(first, watcher.nextRevision);
-    if (first !== Number.POSITIVE_INFINITY) {
-      this.pass.cursor = Math.max(first, this.dependencies.space.compactedRevision);
+    if (this.arriving.size === 0) return;
+    const { revision, compactedRevision } = this.dependencies.space;
+    let first = this.firstNeededAfter(this.pass.cursor);
+    if (first > this.returnRevision) {
+      first = this.firstNeededAfter(0);
+      this.returnRevision = revision;
     }
+    this.pass.cursor = Math.max(first, compactedRevision);
+  }
+
+  /** The first revision after the given one at which a new watcher begins; infinite if there is none. */
+  private firstNeededAfter(revision: number): number {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { nextRevision } of this.arriving) {
+      if (nextRevision > revision) first = Math.min(first, nextRevision);
+    }
+    return first;
   }
 
   /** Ends a watcher that needs a compacted revision; returns whether it has. */
@@ -300,6 +320,7 @@ export class CatchUp {
   /** All watchers start a new pass from where they are. */
   private startAgain(): void {
     this.middle = undefined;
+    this.returnRevision = 0;
     for (const watcher of this.pass.end()) this.arriving.add(watcher);
   }
 
@@ -351,6 +372,7 @@ export class CatchUp {
         // Count it twice, because its write has shrunk the cache by the same amount. Watchers that
         // often lag this far then read from memory.
         space.records.budget.earn(2 * record.length);
+        this.pass.countStored(record.length);
         this.pass.feed(main, codeOfRevisionKey(key), record);
       }
       compactedRevision = space.compactedRevision;
@@ -385,16 +407,16 @@ export class CatchUp {
       this.pass.sendCollected();
       await this.nextTurn();
     }
-    return this.epoch === epoch && this.canContinue();
+    return this.epoch === epoch && this.canContinue(next);
   }
 
-  /** Whether the scan can continue after other work has run. */
-  private canContinue(): boolean {
+  /** Whether the scan can continue at `next` after other work has run. */
+  private canContinue(next: number): boolean {
     if (this.pass.cursor < this.dependencies.space.compactedRevision) return false;
     // Without watchers, the next pass can start elsewhere.
     if (this.pass.group.size === 0) return false;
     this.prepareTurn();
-    return true;
+    return this.pass.group.size > 0 && this.pass.cursor === next;
   }
 
   /** Ends a turn at the end of a revision: everything below `next` has been fed. */

@@ -13,6 +13,8 @@ import { WatcherGroup } from './watcher-group.js';
 export const MAX_BATCH_BYTES = knob('pass.MAX_BATCH_BYTES', 1 << 20, [1, 200]);
 const WORK_PER_RECORD = 1;
 const WORK_PER_EVENT = 0.25;
+/** A turn reads about a megabyte from the store, also of records that nobody watches. */
+const WORK_PER_STORED_BYTE = 1 / 256;
 /**
  * Bytes of events collected per turn before they are sent. Twice this value makes 5,000 watchers a sixth
  * faster, but raises p99.9 of the event loop's delay from 16 to 20 ms (measured with 1,000 watchers).
@@ -118,6 +120,25 @@ export class Pass {
   leave(watcher: Watcher, revision: number): void {
     if (!this.group.remove(watcher)) return;
     watcher.nextRevision = Math.max(watcher.nextRevision, revision);
+  }
+
+  /**
+   * Moves the cursor to the first revision that a watcher can take now. Watchers whose streams are full leave, so that
+   * nothing is read for them. Call it between two revisions, when nothing is unsent.
+   */
+  skipUnneeded(): void {
+    let first = Number.POSITIVE_INFINITY;
+    for (const watcher of this.group) {
+      if (watcher.owner.isPaused) this.leave(watcher, this.cursor);
+      else if (watcher.nextRevision <= this.cursor) return;
+      else first = Math.min(first, watcher.nextRevision);
+    }
+    if (this.group.size > 0) this.cursor = first;
+  }
+
+  /** Counts a record that was read from the store. */
+  countStored(sizeBytes: number): void {
+    this.#work += sizeBytes * WORK_PER_STORED_BYTE;
   }
 
   /** Whether `part` of a turn's work is done. */
