@@ -410,7 +410,7 @@ export interface WatchStream {
   create(request: WatchRequest): WatchCreated;
   /** Removes a watcher. Returns false if the id does not exist; then no response is sent. */
   cancel(watchId: bigint): boolean;
-  /** Calls `progress(-1n, current)` if every watcher is up to date; otherwise does nothing. */
+  /** Calls `progress(-1n, current)` as soon as no watcher lags behind, unless one has ended or starts later. */
   requestProgress(): void;
   /** The sink can accept events again. */
   resume(): void;

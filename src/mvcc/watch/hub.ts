@@ -50,6 +50,8 @@ export class WatchHub implements StreamHub {
   private readonly streams = new Set<HubStream>();
   private readonly synced = new WatcherGroup();
   private readonly notifier: Notifier;
+  /** Streams whose progress requests wait for the notifier. */
+  private readonly awaitingNotifier = new Set<HubStream>();
   private unsyncedCount = 0;
   private watcherCount = 0;
   private isSuspended = false;
@@ -79,6 +81,7 @@ export class WatchHub implements StreamHub {
       logger,
       fellBehind: (watcher, revision) => this.makeUnsynced(watcher, revision),
       failed: (watcher) => this.reportFailed(watcher),
+      drained: () => this.sendWaitingProgress(),
     });
     this.progressTimer = new ProgressTimer(options.progressNotifyIntervalMs, { clock, hub: this });
   }
@@ -142,6 +145,11 @@ export class WatchHub implements StreamHub {
 
   removeStream(stream: HubStream): void {
     this.streams.delete(stream);
+    this.awaitingNotifier.delete(stream);
+  }
+
+  awaitNotifier(stream: HubStream): void {
+    this.awaitingNotifier.add(stream);
   }
 
   /** The stream can accept events again, so its watchers continue to catch up. */
@@ -162,6 +170,14 @@ export class WatchHub implements StreamHub {
   /** Whether some events have not yet been sent to watchers that are up to date. */
   get isNotifying(): boolean {
     return this.notifier.unsentRevision !== undefined;
+  }
+
+  private sendWaitingProgress(): void {
+    for (const stream of this.awaitingNotifier) {
+      this.awaitingNotifier.delete(stream);
+      stream.answerProgressRequests();
+    }
+    this.progressTimer.resume();
   }
 
   // Changes of a watcher's state.
@@ -198,6 +214,7 @@ export class WatchHub implements StreamHub {
     this.leaveUnsynced(watcher);
     watcher.state = 'synced';
     this.synced.add(watcher);
+    watcher.owner.answerProgressRequests();
   }
 
   private reportCompacted(watcher: Watcher): void {

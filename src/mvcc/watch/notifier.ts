@@ -12,8 +12,16 @@ import type { WatcherGroup } from './watcher-group.js';
 
 /** Watchers and changes processed per turn of the event loop: some milliseconds. */
 const WORK_PER_TURN = knob('notifier.WORK_PER_TURN', 2048, [1, 2, 5]);
-/** If more changes than this wait to be sent, writers have to wait for the watchers. */
-const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 10_000, [1, 4]);
+/**
+ * Each waiting revision brings the work that it could have done at once, up to this many in a turn. So a queue of
+ * revisions is sent as fast as they would have been without it.
+ */
+const MAX_REVISIONS_AT_WORK = knob('notifier.MAX_REVISIONS_AT_WORK', 16, [1, 2]);
+/**
+ * With this many changes to be sent, writers wait until all are. Otherwise writers that are faster than the watchers would
+ * keep the queue full, and every event would be late.
+ */
+const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 256, [1, 4]);
 
 /**
  * Limit of events collected for the watchers of one transaction. If thousands of watchers saw a deletion of
@@ -26,7 +34,7 @@ const MAX_GATHERED_BYTES = knob('notifier.MAX_GATHERED_BYTES', 64 << 20, [1, 100
 /** Limit of old values read from disk for them, which takes a tenth of a second. */
 const MAX_FETCHES = knob('notifier.MAX_FETCHES', 2000, [1, 2]);
 
-relate('a turn notifies a watcher', () => WORK_PER_TURN.value >= 1);
+relate('a turn notifies a watcher', () => WORK_PER_TURN.value * MAX_REVISIONS_AT_WORK.value >= 1);
 relate('writers go on when no change waits for watchers', () => MAX_WAITING_CHANGES.value >= 1);
 
 export interface NotifierDependencies {
@@ -38,6 +46,8 @@ export interface NotifierDependencies {
   readonly fellBehind: (watcher: Watcher, revision: number) => void;
   /** Called with a watcher to which events cannot be sent. */
   readonly failed: (watcher: Watcher) => void;
+  /** Called when the last waiting revision has been sent. */
+  readonly drained: () => void;
 }
 
 /** What a transaction has changed. */
@@ -113,7 +123,7 @@ export class Notifier {
       synced.collect(first.key, matches);
       if (matches.length === 0) return;
       if (matches.length <= WORK_PER_TURN.value) {
-        this.#sendEvent(revision, this.#eventOf(first), matches, 0);
+        this.#sendEvent(revision, this.#eventOf(first), matches);
         return;
       }
     }
@@ -137,7 +147,7 @@ export class Notifier {
   #enqueue({ revision, listedChanges, changedSpan }: RevisionChanges): void {
     // A copy, because the transaction itself may be large.
     this.#waiting.push({ revision, listedChanges, changedSpan });
-    this.#waitingChanges += listedChanges?.length ?? 0;
+    this.#waitingChanges += listedChanges?.length ?? 1;
   }
 
   #release(): void {
@@ -147,17 +157,25 @@ export class Notifier {
   }
 
   async #sendRest(begun: Generator<void, void>, epoch: number): Promise<void> {
-    const { clock } = this.#dependencies;
-    for (let steps = begun; ; ) {
+    const { clock, drained } = this.#dependencies;
+    const steps = this.#stepsOfQueue(begun);
+    do {
       await nextTurn(clock);
       if (this.#epoch !== epoch) return;
-      this.#workLeft = WORK_PER_TURN.value;
-      if (steps.next().done !== true) continue;
-      const finished = this.#waiting.shift();
-      this.#waitingChanges -= finished?.listedChanges?.length ?? 0;
-      if (this.#waitingChanges < MAX_WAITING_CHANGES.value) this.#release();
+      const revisions = Math.min(this.#waiting.length, MAX_REVISIONS_AT_WORK.value);
+      this.#workLeft = revisions * WORK_PER_TURN.value;
+    } while (steps.next().done !== true);
+    this.#release();
+    drained();
+  }
+
+  *#stepsOfQueue(begun: Generator<void, void>): Generator<void, void> {
+    for (let steps = begun; ; ) {
+      yield* steps;
+      this.#waitingChanges -= this.#waiting.shift()?.listedChanges?.length ?? 1;
       const [next] = this.#waiting;
       if (next === undefined) return;
+      if (this.#takeWork()) yield;
       steps = this.#stepsOf(next);
     }
   }
@@ -192,29 +210,23 @@ export class Notifier {
     }
   }
 
-  /** Sends one change to more watchers than one turn allows. */
+  /** Sends one change, perhaps to more watchers than one turn allows. */
   *#sendEventInTurns(revision: number, change: KeyChange): Generator<void, void> {
     const watchers: Watcher[] = [];
     this.#dependencies.synced.collect(change.key, watchers);
     const event = this.#eventOf(change);
-    for (let at = 0; at < watchers.length; at += WORK_PER_TURN.value) {
-      if (at > 0) yield;
-      this.#sendEvent(revision, event, watchers, at);
+    for (let at = 0; at < watchers.length; ) {
+      if (this.#workLeft <= 0) yield;
+      const some = watchers.slice(at, at + this.#workLeft);
+      at += some.length;
+      this.#workLeft -= some.length;
+      this.#sendEvent(revision, event, some);
     }
   }
 
-  /**
-   * The usual case: sends the same single event to the watchers from `from` on, as many as one turn allows.
-   */
-  #sendEvent(
-    revision: number,
-    event: ChangeEvent,
-    watchers: readonly Watcher[],
-    from: number,
-  ): void {
-    const end = Math.min(watchers.length, from + WORK_PER_TURN.value);
-    for (let at = from; at < end; at++) {
-      const watcher = watchers[at] as Watcher;
+  /** The usual case: sends the same single event to each of the watchers. */
+  #sendEvent(revision: number, event: ChangeEvent, watchers: readonly Watcher[]): void {
+    for (const watcher of watchers) {
       if (watcher.state !== 'synced' || !watcher.wants(revision, event.code)) continue;
       if (watcher.owner.isPaused || !event.isReadable(watcher.prevKv)) {
         this.#dependencies.fellBehind(watcher, revision);

@@ -10,6 +10,8 @@ export class ProgressTimer {
   private readonly hub: { readonly revision: number; readonly isNotifying: boolean };
   private readonly watchers = new Set<Watcher>();
   private cancel: (() => void) | undefined;
+  /** A tick waits for the notifier. */
+  private isDue = false;
 
   constructor(
     intervalMs: number,
@@ -33,6 +35,11 @@ export class ProgressTimer {
     if (this.watchers.delete(watcher) && this.watchers.size === 0) this.close();
   }
 
+  /** Call it when the notifier has sent all events. */
+  resume(): void {
+    if (this.isDue) this.tick();
+  }
+
   private close(): void {
     this.cancel?.();
     this.cancel = undefined;
@@ -41,6 +48,7 @@ export class ProgressTimer {
   private tick(): void {
     const { revision, isNotifying } = this.hub;
     // A watcher must not hear of a revision before it has received its events.
+    this.isDue = isNotifying;
     if (isNotifying) return;
     // A copy, because a sink may add watchers.
     for (const watcher of [...this.watchers]) {

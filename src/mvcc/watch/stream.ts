@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors.js';
+import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { rangeEnds } from '../key-range.js';
 import type { WatchCreated, WatchedRange, WatchRequest, WatchSink, WatchStream } from '../types.js';
@@ -9,6 +10,8 @@ const AUTOMATIC_ID = 0n;
 const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
+/** Progress requests of one stream that wait for an answer each. Further ones share the last answer. */
+const MAX_PROGRESS_REQUESTS = knob('stream.MAX_PROGRESS_REQUESTS', 64, [1, 2]);
 
 /** The interface of the hub for streams. */
 export interface StreamHub {
@@ -25,17 +28,19 @@ export interface StreamHub {
   /** The stream can accept events again. */
   resumeStream(stream: HubStream): void;
   removeStream(stream: HubStream): void;
+  /** Calls {@link HubStream.answerProgressRequests} when {@link isNotifying} has ended. */
+  awaitNotifier(stream: HubStream): void;
 }
 
 /**
- * The result of checking which watchers are up to date, cached for one turn of the event loop. Checking
+ * The result of checking which watchers have ended or start later, cached for one turn of the event loop. Checking
  * 100,000 watchers takes 2 ms, and a client can ask thousands of times per turn.
  */
 interface ProgressCheck {
   readonly revision: number;
   /** Watchers that are not checked yet. */
   readonly unseen: Iterator<Watcher>;
-  /** Watchers that lag behind. Within the turn they still lag or are cancelled. */
+  /** Watchers that are not up to date. Within the turn they stay so, or are cancelled. */
   readonly behind: Watcher[];
 }
 
@@ -52,6 +57,7 @@ export class HubStream implements WatchStream, WatcherOwner {
   private nextId = 0n;
   private isClosed = false;
   private check: ProgressCheck | undefined;
+  private progressRequests = 0;
 
   constructor(sink: WatchSink, hub: StreamHub) {
     this.sink = sink;
@@ -119,11 +125,30 @@ export class HubStream implements WatchStream, WatcherOwner {
     if (watcher === undefined) return false;
     this.watchers.delete(watchId);
     this.hub.unregister(watcher);
+    // The requests may have waited for this watcher. The caller responds first.
+    if (this.progressRequests > 0) queueMicrotask(() => this.answerProgressRequests());
     return true;
   }
 
   requestProgress(): void {
-    if (this.isPaused || this.watchers.size === 0 || this.hub.isNotifying) return;
+    this.progressRequests = Math.min(this.progressRequests + 1, MAX_PROGRESS_REQUESTS.value);
+    this.answerProgressRequests();
+  }
+
+  answerProgressRequests(): void {
+    while (this.progressRequests > 0 && !this.isPaused && this.unsynced.size === 0) {
+      if (this.hub.isNotifying) {
+        this.hub.awaitNotifier(this);
+        return;
+      }
+      this.progressRequests--;
+      this.sendProgress();
+    }
+  }
+
+  /** As in etcd, a stream gets none if it has no watcher, or one that has ended or starts later. */
+  private sendProgress(): void {
+    if (this.watchers.size === 0) return;
     const { revision } = this.hub;
     if (this.check?.revision !== revision) this.beginCheck(revision);
     if (this.check === undefined || !isPassed(this.check)) return;
@@ -143,12 +168,15 @@ export class HubStream implements WatchStream, WatcherOwner {
   resume(): void {
     if (!this.isPaused) return;
     this.isPaused = false;
-    if (!this.isClosed) this.hub.resumeStream(this);
+    if (this.isClosed) return;
+    this.hub.resumeStream(this);
+    this.answerProgressRequests();
   }
 
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.progressRequests = 0;
     for (const watcher of this.watchers.values()) this.hub.unregister(watcher);
     this.watchers.clear();
     this.hub.removeStream(this);

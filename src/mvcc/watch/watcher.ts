@@ -14,6 +14,8 @@ export interface WatcherOwner {
   ): void;
   /** Passes a response without events to the sink. If that throws, the error is only logged. */
   respond(call: () => void): void;
+  /** Answers the progress requests that have waited, if the client has been sent all events by now. */
+  answerProgressRequests(): void;
   readonly sink: WatchSink;
   /** The sink is full, so nothing may be sent. */
   isPaused: boolean;
