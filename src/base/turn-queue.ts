@@ -1,5 +1,9 @@
 import type { Clock } from './clock.js';
 import type { FairShare } from './fair-share.js';
+import { knob } from './knob.js';
+
+/** Short actions get as much time as the rest of the turn has taken, but no more than this. */
+const MAX_SHARE_MS = knob('turn-queue.MAX_SHARE_MS', 20, [0]);
 
 export interface TurnQueueDependencies {
   readonly clock: Clock;
@@ -15,33 +19,39 @@ export class TurnQueue {
   readonly #clock: Clock;
   readonly #fairShare: FairShare | undefined;
   readonly #waiting: (() => void)[] = [];
+  readonly #urgent: (() => void)[] = [];
   readonly #perTurn: number;
   #doneInTurn = 0;
   #isScheduled = false;
+  #wasUrgent = false;
+  /** Since when the queue has been waiting for its turn. */
+  #waitsSinceMs = 0;
 
-  /** With `perTurn`, so many short actions share a turn. They must not throw then. */
+  /**
+   * With `perTurn`, so many short actions share a turn, and more if turns are long: a fixed number would fall behind
+   * whenever the process is busy. They must not throw then.
+   */
   constructor({ clock, fairShare }: TurnQueueDependencies, perTurn = 1) {
     this.#perTurn = perTurn;
     this.#clock = clock;
     this.#fairShare = fairShare;
   }
 
-  /** Runs `action` in a later turn. Urgent ones are next. */
+  /** Runs `action` in a later turn. Urgent ones get every other turn, however many others wait. */
   add(action: () => void, isUrgent = false): void {
-    if (isUrgent) this.#waiting.unshift(action);
-    else this.#waiting.push(action);
+    (isUrgent ? this.#urgent : this.#waiting).push(action);
     this.#schedule();
   }
 
   /** Whether {@link run} would have to wait. */
   get isBusy(): boolean {
-    return this.#isScheduled && this.#doneInTurn >= this.#perTurn;
+    return this.#waiting.length > 0 || (this.#isScheduled && this.#doneInTurn >= this.#perTurn);
   }
 
   /** Runs `action` at once if this turn has room for it, otherwise after those that wait. */
   run(action: () => void): void {
     if (this.isBusy) {
-      this.#waiting.push(action);
+      this.add(action);
       return;
     }
     this.#doneInTurn++;
@@ -52,18 +62,27 @@ export class TurnQueue {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
+    this.#waitsSinceMs = this.#clock.nowMs();
     if (this.#fairShare?.mustGiveWay === true) this.#fairShare.afterPause(this.#serve);
     else this.#clock.setImmediate(this.#serve);
   }
 
   readonly #serve = (): void => {
-    const actions = this.#waiting.splice(0, this.#perTurn);
+    const startMs = this.#clock.nowMs();
+    const shareMs = Math.min(startMs - this.#waitsSinceMs, MAX_SHARE_MS.value);
+    this.#wasUrgent = this.#urgent.length > 0 && (!this.#wasUrgent || this.#waiting.length === 0);
+    const queue = this.#wasUrgent ? this.#urgent : this.#waiting;
+    let actions = queue.splice(0, this.#perTurn);
     this.#isScheduled = false;
     this.#doneInTurn = actions.length;
     // The next turn also resets the count of a shared one.
-    if (this.#waiting.length > 0 || (this.#perTurn > 1 && actions.length > 0)) this.#schedule();
-    const startMs = this.#clock.nowMs();
-    for (const action of actions) action();
-    this.#fairShare?.count(this.#clock.nowMs() - startMs);
+    const left = this.#waiting.length + this.#urgent.length;
+    if (left > 0 || (this.#perTurn > 1 && actions.length > 0)) this.#schedule();
+    for (; actions.length > 0; actions = queue.splice(0, this.#perTurn)) {
+      for (const action of actions) action();
+      if (this.#perTurn === 1 || this.#clock.nowMs() - startMs >= shareMs) break;
+    }
+    this.#waitsSinceMs = this.#clock.nowMs();
+    this.#fairShare?.count(this.#waitsSinceMs - startMs);
   };
 }
