@@ -36,8 +36,9 @@ const OUTSIDE = {
 const ALLOWED = {
   'base/clock.ts': ['timers', 'time'],
   'base/random.ts': ['randomness'],
-  // Its methods only have the names of Node's timers.
+  // Their methods only have the names of Node's timers.
   'base/scope.ts': ['timers'],
+  'base/accept-hold.ts': ['timers'],
   // Runs stat(1) for what Node's statfs leaves out.
   'storage/disk.ts': ['disk', 'threads'],
   // Part of the real disk, and of reading certificates.

@@ -1,3 +1,4 @@
+import { AcceptHold } from './accept-hold.js';
 import { SharedIntervals } from './shared-intervals.js';
 
 /**
@@ -22,6 +23,12 @@ export interface Clock {
 // Keep the original functions. If a test later replaces them with fake timers, a server in the same process
 // is not affected.
 const { setTimeout, clearTimeout, setImmediate, performance } = globalThis;
+
+/** There is one for the process, because all its listeners and clocks share one event loop. */
+export const acceptHold = new AcceptHold({
+  nowMs: performance.now.bind(performance),
+  setImmediate: (callback) => void setImmediate(callback),
+});
 
 /** With longer delays, Node's timers fire at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
@@ -56,7 +63,7 @@ function processClock(isBackground: boolean): Clock {
     idleMs: () => performance.eventLoopUtilization?.().idle ?? 0,
     setTimeout: startTimer,
     setInterval: (callback, periodMs) => intervals.add(callback, periodMs),
-    setImmediate: (callback) => void setImmediate(callback),
+    setImmediate: (callback) => acceptHold.setImmediate(callback),
   };
 }
 

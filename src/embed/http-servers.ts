@@ -14,6 +14,9 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Socket } from 'node:net';
+import { acceptHold, systemClock } from '../base/clock.js';
+import { knob } from '../base/knob.js';
+import { TurnQueue } from '../base/turn-queue.js';
 import { refuseMalformed, toOriginForm } from './http1-forms.js';
 import { PipelinedResponses } from './pipelined-responses.js';
 
@@ -28,6 +31,9 @@ export const MAX_HEAD_BYTES = 256 * 1024;
 /** Idle HTTP/2 connections without gRPC are closed after this time. */
 const HTTP2_IDLE_TIMEOUT_MS = 60_000;
 export const MAX_PLAIN_HTTP2_STREAMS = 100;
+
+/** Some milliseconds of work. One turn for the requests of thousands of clients would outlast the election timeout. */
+const REQUESTS_PER_TURN = knob('http-servers.REQUESTS_PER_TURN', 32, [1]);
 
 /** Probes and the like, whose answers come within seconds. */
 const BRIEF_PATH = /^(?:\/proxy)?\/(?:health|livez|readyz|metrics|version|findings)(?:[/?]|$)/;
@@ -44,6 +50,27 @@ export interface HttpService {
   upgrade?(request: IncomingMessage, socket: Socket, head: Buffer): boolean;
 }
 
+/** Lets the requests of a server take turns, in the order of their arrival. */
+class RequestQueue {
+  readonly #turns = new TurnQueue({ clock: systemClock }, REQUESTS_PER_TURN.value);
+
+  /** `handler` is not called for a client that has gone meanwhile: it would never learn of that. */
+  pace(handler: RequestListener): RequestListener {
+    return (request, response) => {
+      const handle = (): void => {
+        if (!request.socket.destroyed) handler(request, response);
+      };
+      if (acceptHold.isActive) this.#turns.add(handle);
+      else this.#turns.run(handle);
+    };
+  }
+
+  /** Calls `action` in a turn after that of the last waiting request. */
+  afterWaiting(action: () => void): void {
+    this.#turns.add(() => systemClock.setImmediate(action));
+  }
+}
+
 /** Handles HTTP/1.1 on the connections passed to it. */
 export function createHttp1Server(service: HttpService): Server {
   // Newer versions of Node ask this function before they give up the connection, and otherwise read the
@@ -54,8 +81,9 @@ export function createHttp1Server(service: HttpService): Server {
     shouldUpgradeCallback: asksForWebSocket,
   };
   const responses = new PipelinedResponses();
-  const server = createPortlessServer(options, service.handler, responses);
-  answerHalfClosed(server, responses);
+  const queue = new RequestQueue();
+  const server = createPortlessServer(options, queue.pace(service.handler), responses);
+  answerHalfClosed(server, responses, queue);
   if (service.upgrade === undefined) return server;
   server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
     // After an upgrade, Node does not keep the order of the responses. The client could mistake one
@@ -79,13 +107,18 @@ export function createHttp1Server(service: HttpService): Server {
  * `echo … | nc` ends its side right after the request, and Node would drop an answer that is not ready by then. But a
  * client that has gone looks the same, and its watch, its wait for a lock or its profile must end at once.
  */
-function answerHalfClosed(server: Server, responses: PipelinedResponses): void {
+function answerHalfClosed(
+  server: Server,
+  responses: PipelinedResponses,
+  queue: RequestQueue,
+): void {
   Object.assign(server, { httpAllowHalfOpen: true });
   server.on('connection', (socket: Socket) => {
     socket.allowHalfOpen = true;
-    socket.once('end', () => {
+    const endUnlessBrief = (): void => {
       if (!responses.unfinishedOn(socket).every(({ req }) => isBrief(req))) socket.end();
-    });
+    };
+    socket.once('end', () => queue.afterWaiting(endUnlessBrief));
   });
 }
 
@@ -130,7 +163,8 @@ type Http2Request = IncomingMessage & { readonly stream: ServerHttp2Stream };
  * a connection has decided that it comes here. If the client, for example a proxy, then uses it for gRPC too, it
  * is asked to repeat the call over a new connection.
  */
-export function createPlainHttp2Server({ handler }: HttpService): Http2Server {
+export function createPlainHttp2Server(service: HttpService): Http2Server {
+  const handler = new RequestQueue().pace(service.handler);
   const settings = { maxConcurrentStreams: MAX_PLAIN_HTTP2_STREAMS };
   const server = createHttp2Server({ settings });
   const known = new WeakSet<Http2Session>();

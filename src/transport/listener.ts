@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs';
 import { unlink } from 'node:fs/promises';
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
-import { type Clock, systemClock } from '../base/clock.js';
+import { acceptHold, type Clock, systemClock } from '../base/clock.js';
 import { probeWhenIdle } from '../base/go/net.js';
 import { LimitedLog } from '../base/limited-log.js';
 import type { Logger } from '../base/logger.js';
@@ -91,6 +91,7 @@ export async function listen(
   const sort = sorter(options, dependencies);
   const log = new LimitedLog({ clock, logger });
   const server = createServer({ noDelay: true }, (socket) => {
+    acceptHold.accepted();
     if (limit !== undefined && !admit(socket, limit, log)) return;
     probeWhenIdle(socket);
     if (isBackground) socket.unref();

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Clock } from '../../base/clock.js';
+import { acceptHold, type Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
@@ -111,8 +111,8 @@ export class Connection implements Flushable {
   #isYielding = false;
   #yieldAtBytes = TURN_BYTES.value;
   #firstReadsLeft = FIRST_READS.value;
-  /** Reads that wait in the pacer. */
-  #waitingReads = 0;
+  /** Input that waits for a later turn. */
+  #unread: Buffer[] = [];
   #hasReadSince = false;
   #awaitsPing = false;
   #isDrainPingSent = false;
@@ -184,12 +184,18 @@ export class Connection implements Flushable {
     this.#session.begin();
     this.flush();
     readSocket(socket, (bytes) => {
-      if (this.#firstReadsLeft <= 0 && this.#waitingReads === 0) this.#onData(bytes);
-      else this.#onFirstData(bytes);
+      const isDirect = this.#firstReadsLeft <= 0 && this.#unread.length === 0;
+      if (isDirect && !acceptHold.isActive) this.#onData(bytes);
+      else this.#readInTurn(bytes);
     });
     // When gRPC clients close their side, they no longer read either. Node must not close ours before its turn.
     socket.allowHalfOpen = true;
-    socket.on('end', () => pacer.run(() => this.#onClosed()));
+    socket.on('end', () =>
+      pacer.run(() => {
+        this.#readUnread();
+        this.#onClosed();
+      }),
+    );
     socket.resume();
   }
 
@@ -258,20 +264,23 @@ export class Connection implements Flushable {
   }
 
   /**
-   * New connections take turns, so that those which are already at work need not wait for all of them. The pause only
-   * limits what waits; the order does not depend on it, because Node may resume a socket by itself.
+   * New connections take turns, so that those which are already at work need not wait for all of them. These wait only
+   * while connections are accepted. The pause limits what waits; the order does not depend on it, because Node may resume a
+   * socket by itself.
    */
-  #onFirstData(bytes: Buffer): void {
-    const { pacer } = this.#dependencies;
-    const mustWait = pacer.isBusy;
-    this.#firstReadsLeft--;
-    this.#waitingReads++;
-    if (mustWait) this.#socket.pause();
-    pacer.run(() => {
-      this.#waitingReads--;
-      this.#onData(bytes);
-      if (mustWait && this.#waitingReads === 0 && !this.#isPaused) this.#socket.resume();
-    });
+  #readInTurn(bytes: Buffer): void {
+    const isNew = this.#firstReadsLeft > 0;
+    if (isNew) this.#firstReadsLeft--;
+    if (this.#unread.push(bytes) > 1) this.#socket.pause();
+    else if (isNew) this.#dependencies.pacer.run(() => this.#readUnread());
+    else acceptHold.setImmediate(() => this.#readUnread());
+  }
+
+  #readUnread(): void {
+    const unread = this.#unread;
+    this.#unread = [];
+    for (const bytes of unread) this.#onData(bytes);
+    if (unread.length > 1 && !this.#isPaused) this.#socket.resume();
   }
 
   #onData(bytes: Buffer): void {

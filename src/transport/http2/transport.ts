@@ -19,8 +19,8 @@ import { TimerWheel } from './timer-wheel.js';
 
 /**
  * Node reports all ready sockets in one turn, so a thousand clients that begin or end together
- * would delay all others by tens of milliseconds. This many steps per turn keep up with new
- * connections. A connection is not read while its step waits.
+ * would delay all others by tens of milliseconds. They get this many steps per turn, and more only
+ * if the others take longer than that.
  */
 const CONNECTION_STEPS_PER_TURN = knob('transport.CONNECTION_STEPS_PER_TURN', 16, [1, 2]);
 
