@@ -14,7 +14,7 @@ import { type Hold, showPath, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
 const READ_CHECK_MS = 100;
-/** A root with an alias can only cause the warning. Comparing it in every check costs 1 % of the rate of puts. */
+/** In a check, a root with an alias can only cause the warning. Comparing it every time costs 1 % of the rate of puts. */
 const ROOT_CHECK_MS = 100;
 
 export interface HeldDiskOptions {
