@@ -384,8 +384,9 @@ export interface WatchSink {
   /**
    * Events of one watcher in order of revision; `revision` is for the header. Each item of `events` is an
    * encoded mvccpb.Event that is shared between watchers, so do not modify it. The sink must accept them in
-   * any case. If it returns false, its buffer is full, and no more events follow until {@link
-   * WatchStream.resume} is called, which must happen after this call has returned.
+   * any case. If it returns false, its buffer is full. Then watchers that are catching up get what has been read for
+   * them, in one response each, and no more events follow until {@link WatchStream.resume} is called, which must happen
+   * after this call has returned.
    */
   events(
     watchId: bigint,

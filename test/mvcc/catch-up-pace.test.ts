@@ -8,13 +8,13 @@ async function startLongPass() {
   const clock = new ManualClock();
   const store = { revision: 1_000_000 };
   const pace = new CatchUpPace({ clock, store });
-  let cursor = 0;
+  let readRevisions = 0;
   /** A turn of 5 ms. Resolves to the part of its usual work that the next one may do. */
   const turn = async ({ advanced = 100, written = 1, watchers = 1 } = {}): Promise<number> => {
     clock.advance(5);
-    cursor += advanced;
+    readRevisions += advanced;
     store.revision += written;
-    const next = pace.nextTurn({ cursor, watchers });
+    const next = pace.nextTurn({ readRevisions, watchers });
     clock.runImmediates();
     clock.advance(1);
     await next;
@@ -22,7 +22,7 @@ async function startLongPass() {
   };
   pace.begin();
   for (let count = 0; count < 200; count++) await turn();
-  return { turn };
+  return { turn, pace, store };
 }
 
 describe('A watcher that has been catching up for long', () => {
@@ -41,5 +41,19 @@ describe('A watcher that has been catching up for long', () => {
     const quiet = { written: 0 };
     const parts = [await turn({ written: 64 }), await turn(quiet), await turn(quiet)];
     assert.deepEqual(parts, [1, 1, 1 / 8]);
+  });
+
+  it('goes on at full speed if it has lost ground while its stream was full', async () => {
+    const { turn, pace, store } = await startLongPass();
+    const watcher = { nextRevision: 100, leadRevisions: undefined };
+    const rejoin = (advanced: number, written: number): Promise<number> => {
+      watcher.nextRevision += advanced;
+      store.revision += written;
+      pace.begin();
+      pace.join(watcher);
+      return turn({ advanced: 0, written: 0 });
+    };
+    const parts = [await rejoin(0, 0), await rejoin(100, 10), await rejoin(100, 50)];
+    assert.deepEqual(parts, [1 / 8, 1 / 8, 1]);
   });
 });

@@ -42,6 +42,9 @@ class SlowStream implements WatchSink {
   readonly stream: WatchStream;
   readonly watched = new Map<bigint, Watched>();
   isFull = false;
+  /** Since it is full: the newest revision then, and the watches that were sent events. */
+  private fullAt = 0;
+  private readonly sentWhileFull = new Set<bigint>();
   private readonly store: MvccStore;
   private readonly random: Random;
   private readonly model: Model;
@@ -92,11 +95,12 @@ class SlowStream implements WatchSink {
   drain(): void {
     if (!this.isFull) return;
     this.isFull = false;
+    this.sentWhileFull.clear();
     this.stream.resume();
   }
 
   events(watchId: bigint, revision: number, events: readonly Buffer[]): boolean {
-    assert.ok(!this.isFull, 'a full stream is left alone');
+    assert.ok(!this.sentWhileFull.has(watchId), 'a full stream gets one last response per watch');
     const watched = this.watched.get(watchId);
     assert.ok(watched !== undefined && watched.compactedAt === undefined);
     assert.equal(revision, this.model.revision, 'the header has the revision of now');
@@ -104,9 +108,12 @@ class SlowStream implements WatchSink {
     for (const bytes of events) {
       const event = this.decode(bytes, watched);
       assert.ok(event.revision > before, 'no revision is split over responses');
+      assert.ok(!this.isFull || event.revision <= this.fullAt, 'a full stream gets nothing new');
       watched.seen.push(event);
     }
-    this.isFull = this.random.below(3) === 0;
+    if (!this.isFull) this.fullAt = revision;
+    this.isFull ||= this.random.below(3) === 0;
+    if (this.isFull) this.sentWhileFull.add(watchId);
     return !this.isFull;
   }
 

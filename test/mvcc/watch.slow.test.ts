@@ -263,12 +263,12 @@ test('a full stream is left alone until it resumes, then it gets what it missed'
   slow.room = 100;
   stream.resume();
   await until(() => slow.lines.length > 0);
-  assert.deepEqual(slow.take(), ['0 at 4: PUT a=2@3, PUT a=3@4']);
+  assert.deepEqual(slow.take(), ['0 at 4: PUT a=2@3, PUT a=3@4', '-1 at 4']);
   put(store, 'b', '1');
   assert.deepEqual(slow.take(), ['1 at 5: PUT b=1@5']);
 });
 
-test('progress is told on request if every watch of the stream is up to date', async () => {
+test('progress is told on request when every watch of the stream is up to date', async () => {
   const store = await openStore(new MemoryStore());
   put(store, 'a', '1');
   const sink = new Recorder();
@@ -282,7 +282,6 @@ test('progress is told on request if every watch of the stream is up to date', a
   stream.requestProgress();
   assert.deepEqual(sink.take(), [], 'one is behind');
   await until(() => sink.lines.length > 0);
-  stream.requestProgress();
   assert.deepEqual(sink.take(), ['1 at 2: PUT a=1@2', '-1 at 2']);
   stream.create(watchRequest('a', { startRevision: 4 }));
   stream.requestProgress();
@@ -302,21 +301,25 @@ test('however often it is asked for in one turn, each answer is that of a look a
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const sink = new Recorder();
       const stream = store.openWatchStream(sink);
-      const isCurrent = new Map<bigint, boolean>();
+      const starts = new Map<bigint, number>();
+      let waiting = 0;
       for (const { does, startRevision, pick } of steps) {
         if (does === 'put') {
           put(store, 'another', '1');
         } else if (does === 'create') {
           const { watchId } = stream.create(watchRequest('a', { startRevision }));
-          isCurrent.set(watchId, startRevision === 0);
-        } else if (isCurrent.size > 0) {
-          const id = [...isCurrent.keys()][pick % isCurrent.size] as bigint;
+          starts.set(watchId, startRevision);
+        } else if (starts.size > 0) {
+          const id = [...starts.keys()][pick % starts.size] as bigint;
           stream.cancel(id);
-          isCurrent.delete(id);
+          starts.delete(id);
         }
         stream.requestProgress();
-        const expected = isCurrent.size > 0 && [...isCurrent.values()].every(Boolean);
-        assert.equal(sink.take().length, expected ? 1 : 0);
+        waiting++;
+        const all = [...starts.values()];
+        const isCurrent = all.length > 0 && all.every((start) => start === 0);
+        assert.equal(sink.take().length, isCurrent ? waiting : 0);
+        if (!all.includes(1)) waiting = 0;
       }
       stream.close();
     }),
@@ -736,10 +739,11 @@ test('thousands of watchers are told in turns, each in the order of the changes'
   // It sees nothing of what was before it.
   stream.create(watchRequest('a', { id: 20_000n }));
   assert.ok(toldAtOnce < watchers);
-  await until(() => seen.size === watchers && [...seen.values()].every((all) => all.length === 3));
+  await until(() => seen.has(-1n));
+  assert.deepEqual([...seen].pop(), [-1n, [5]]);
+  seen.delete(-1n);
+  assert.equal(seen.size, watchers);
   assert.deepEqual([...new Set([...seen.values()].map(String))], ['2,3,5']);
-  stream.requestProgress();
-  assert.deepEqual(seen.get(-1n), [5]);
   await store.close();
 });
 

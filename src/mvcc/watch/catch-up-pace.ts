@@ -1,32 +1,42 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { FairShare, type FairShareDependencies } from '../../base/fair-share.js';
+import { TimeShare } from '../../base/time-share.js';
 
 /** The part of a turn's usual work that a pass does while it gives way: half a millisecond. */
 const PART_WHILE_GIVING_WAY = 1 / 8;
-/** A pass gives way only while it advances this many times as fast as the store; otherwise it might never end. */
+/** Watchers should advance this many times as fast as the store; otherwise they might never catch up. */
 const MIN_SPEED_RATIO = 4;
 
-/** Where a pass of `CatchUp` stands. */
+/** Where `CatchUp` stands. */
 export interface PassProgress {
-  /** The next revision to read. */
-  readonly cursor: number;
+  /** The number of revisions that all passes have read. */
+  readonly readRevisions: number;
   /** Those of the pass, and those that wait for it to end. One whose stream is full has left it for the moment. */
   readonly watchers: number;
 }
 
+/** What the pace knows and notes of a watcher. */
+export interface PacedWatcher {
+  readonly nextRevision: number;
+  /** Its lead over a watcher of minimal speed when it last joined a pass. Only differences have a meaning. */
+  leadRevisions: number | undefined;
+}
+
 /**
- * The pace at which watchers catch up. One that takes long, or starts again and again, gives way to writers ({@link FairShare}),
+ * The pace at which watchers catch up. Usually they get one step in each turn, and more while they are too slow for the
+ * writers ({@link TimeShare}). One that takes long, or starts again and again, gives way to writers ({@link FairShare}),
  * but only while it is alone: all lagging watchers wait for the same pass.
  */
 export class CatchUpPace {
   readonly #clock: Clock;
   readonly #store: FairShareDependencies['store'];
   readonly #fairShare: FairShare;
-  /** When the current turn began, and the cursor and the store's revision at the end of the last one. */
+  readonly #timeShare: TimeShare;
+  /** When the current step began, and the progress and the store's revision at the end of the last one. */
   #startMs = 0;
-  #cursor = 0;
+  #readRevisions = 0;
   #revision = 0;
-  /** By how much the pass has fallen short of {@link MIN_SPEED_RATIO}. */
+  /** By how much the watchers have fallen short of {@link MIN_SPEED_RATIO}. */
   #owedRevisions = 0;
   #isGivingWay = false;
 
@@ -34,9 +44,10 @@ export class CatchUpPace {
     this.#clock = dependencies.clock;
     this.#store = dependencies.store;
     this.#fairShare = new FairShare(dependencies);
+    this.#timeShare = new TimeShare(dependencies.clock);
   }
 
-  /** The part of its usual work that the current turn may do. */
+  /** The part of its usual work that the current step may do. */
   get part(): number {
     return this.#isGivingWay ? PART_WHILE_GIVING_WAY : 1;
   }
@@ -48,23 +59,31 @@ export class CatchUpPace {
     this.#owedRevisions = 0;
   }
 
-  /** Ends a turn, and resolves when the next one may begin. */
-  async nextTurn({ cursor, watchers }: PassProgress): Promise<void> {
+  /** Call it for each watcher that joins. One whose stream is often full loses its time between the passes. */
+  join(watcher: PacedWatcher): void {
+    const lead = watcher.nextRevision - this.#store.revision * MIN_SPEED_RATIO;
+    this.#owedRevisions = Math.max(this.#owedRevisions, (watcher.leadRevisions ?? lead) - lead);
+    watcher.leadRevisions = lead;
+  }
+
+  /** Ends a step, and resolves when the next one may begin. */
+  async nextTurn({ readRevisions, watchers }: PassProgress): Promise<void> {
     this.#fairShare.count(this.#clock.nowMs() - this.#startMs);
-    this.#countProgress(cursor);
-    this.#isGivingWay = watchers <= 1 && this.#owedRevisions === 0 && this.#fairShare.mustGiveWay;
-    if (this.#isGivingWay)
+    this.#countProgress(readRevisions);
+    const isTooSlow = this.#owedRevisions > 0;
+    this.#isGivingWay = watchers <= 1 && !isTooSlow && this.#fairShare.mustGiveWay;
+    if (isTooSlow) await new Promise<void>((resolve) => this.#timeShare.run(resolve));
+    else if (this.#isGivingWay)
       await new Promise<void>((resolve) => this.#fairShare.afterPause(resolve));
     else await nextTurn(this.#clock);
     this.#startMs = this.#clock.nowMs();
   }
 
-  #countProgress(cursor: number): void {
+  #countProgress(readRevisions: number): void {
     const written = this.#store.revision - this.#revision;
-    // A new pass may begin at an earlier revision.
-    const advanced = Math.max(0, cursor - this.#cursor);
+    const advanced = readRevisions - this.#readRevisions;
     this.#owedRevisions = Math.max(0, this.#owedRevisions + written * MIN_SPEED_RATIO - advanced);
-    this.#cursor = cursor;
+    this.#readRevisions = readRevisions;
     this.#revision = this.#store.revision;
   }
 }

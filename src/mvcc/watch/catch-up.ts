@@ -8,6 +8,7 @@ import { codeOfRevisionKey, encodeMainRevision, mainOfRevisionKey } from '../rev
 import type { RecordScanRange, RecordStore } from '../types.js';
 import { CatchUpPace } from './catch-up-pace.js';
 import { Pass, type PassOptions } from './pass.js';
+import { StoredChanges } from './stored-changes.js';
 import type { Watcher } from './watcher.js';
 
 /** The cost of moving a watcher between groups. */
@@ -71,6 +72,8 @@ export class CatchUp {
   private middle: Middle | undefined;
   /** The store's revision when a pass last began with the oldest watcher. Passes return to that one from here. */
   private returnRevision = 0;
+  /** The last scan of the record store, and the compacted revision when it began. */
+  private stored: { changes: StoredChanges; compactedRevision: number } | undefined;
   private isRunning = false;
   /** Number of failed reads since the cursor last moved. */
   private failures = 0;
@@ -88,11 +91,13 @@ export class CatchUp {
 
   /**
    * Adds a lagging watcher, whose stream must not be paused. Does nothing if it was already added. Nothing is
-   * sent in this turn.
+   * sent during this call.
    */
   add(watcher: Watcher): void {
     if (this.pass.group.has(watcher) || this.later.has(watcher)) return;
     this.arriving.add(watcher);
+    if (!this.isRunning) this.pace.begin();
+    this.pace.join(watcher);
     if (this.isRunning) return;
     this.isRunning = true;
     void this.run(this.epoch);
@@ -106,6 +111,7 @@ export class CatchUp {
   /** Ends the pass and removes all watchers; their next revisions are correct afterwards. */
   clear(): void {
     this.middle = undefined;
+    this.stored?.changes.close();
     this.pass.end();
     this.pass.takeReceivers();
     this.arriving.clear();
@@ -133,6 +139,7 @@ export class CatchUp {
       // The close of the hub ends the pause.
       const isClosed = await sleep(clock, RETRY_MS.value).catch(() => true);
       if (isClosed) return;
+      this.pace.begin();
     }
   }
 
@@ -197,7 +204,6 @@ export class CatchUp {
 
   private async runPasses(epoch: number): Promise<void> {
     const { space } = this.dependencies;
-    this.pace.begin();
     for (;;) {
       await this.nextTurn();
       if (this.epoch !== epoch) return;
@@ -321,6 +327,7 @@ export class CatchUp {
   private startAgain(): void {
     this.middle = undefined;
     this.returnRevision = 0;
+    this.stored?.changes.close();
     for (const watcher of this.pass.end()) this.arriving.add(watcher);
   }
 
@@ -351,12 +358,13 @@ export class CatchUp {
    */
   private async scanStore(epoch: number): Promise<void> {
     const { space, store } = this.dependencies;
-    const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
     let next = this.pass.cursor;
+    const changes = this.storedChangesFrom(next);
+    const { end } = changes;
     const gaps = new RevisionGaps(next);
     // A compaction may come before the store opens its view, or between two batches of one revision.
     let { compactedRevision } = space;
-    for await (const batch of store.scan(Bucket.key, this.rangeFrom(next))) {
+    for await (const batch of changes.from(next)) {
       if (!this.survivesWait(epoch, compactedRevision)) return;
       if (gaps.isIn(batch, space.compactedRevision)) await store.checkComplete?.();
       if (!this.survivesWait(epoch, compactedRevision)) return;
@@ -380,6 +388,18 @@ export class CatchUp {
     if (!this.survivesWait(epoch, compactedRevision)) return;
     if (gaps.isAtEnd(end, space.compactedRevision)) await store.checkComplete?.();
     if (this.epoch === epoch) this.finishTurn(end);
+  }
+
+  private storedChangesFrom(first: number): StoredChanges {
+    const { space, store, clock } = this.dependencies;
+    const { compactedRevision } = space;
+    if (this.stored?.compactedRevision === compactedRevision && this.stored.changes.has(first))
+      return this.stored.changes;
+    this.stored?.changes.close();
+    const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
+    const scan = store.scan(Bucket.key, this.rangeFrom(first));
+    this.stored = { changes: new StoredChanges({ first, end }, scan, clock), compactedRevision };
+    return this.stored.changes;
   }
 
   /** Lets other work run in the middle of a revision. Returns whether the scan can continue. */
@@ -427,6 +447,6 @@ export class CatchUp {
 
   private nextTurn(): Promise<void> {
     const watchers = this.pass.group.size + this.arriving.size + this.later.size;
-    return this.pace.nextTurn({ cursor: this.pass.cursor, watchers });
+    return this.pace.nextTurn({ readRevisions: this.pass.readRevisions, watchers });
   }
 }

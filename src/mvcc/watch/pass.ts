@@ -34,6 +34,8 @@ export const MAX_WATCHER_EVENTS = 2_000_000;
  */
 const MAX_GATHERED_EVENTS = knob('pass.MAX_GATHERED_EVENTS', MAX_WATCHER_EVENTS, [2, 20]);
 const MAX_GATHERED_BYTES = knob('pass.MAX_GATHERED_BYTES', Number.POSITIVE_INFINITY, [50, 1000]);
+/** Limit for several watchers of one stream together. They are sent at once, and wait in memory if the client is slow. */
+const MAX_STREAM_BYTES = knob('pass.MAX_STREAM_BYTES', 16 << 20, [1, 200]);
 
 relate(
   'a pass gathers no more events than one watcher may',
@@ -73,6 +75,8 @@ export class Pass {
   cursor = 0;
   /** The newest revision of which changes have been fed, perhaps not all. */
   reached = 0;
+  /** How far the cursor has moved by reading, in all passes. */
+  readRevisions = 0;
   readonly #options: PassOptions;
   readonly #dependencies: PassDependencies;
   /** The watchers of the current event; empty between two changes, unless feeding one threw. */
@@ -82,6 +86,9 @@ export class Pass {
   #gatheredEvents = 0;
   /** Size of the collected events. Each counts once, because watchers share it. */
   #gatheredBytes = 0;
+  /** Size of the records that were read for the collected events, and for those before them. */
+  #readBytes = 0;
+  #lastReadBytes = 0;
   #work = 0;
   #turnBytes = 0;
 
@@ -109,9 +116,9 @@ export class Pass {
       batch.clear();
       this.leave(watcher, revision);
     }
+    for (const { owner } of this.#pending) owner.gatheredBytes = 0;
     this.#pending = [];
-    this.#gatheredEvents = 0;
-    this.#gatheredBytes = 0;
+    this.#beginCollection();
     this.renewTurn();
     return watchers;
   }
@@ -159,6 +166,7 @@ export class Pass {
     this.reached = main;
     const key = readRecordKey(record);
     this.group.collect(key, matches);
+    this.#readBytes += record.length;
     this.#work += WORK_PER_RECORD + matches.length * WORK_PER_EVENT;
     if (matches.length === 0) return;
     const { space } = this.#dependencies;
@@ -194,7 +202,7 @@ export class Pass {
       return;
     }
     const isAlone = batch.events.length === this.#gatheredEvents;
-    if (!isAlone && this.#hasGatheredTooMuch) {
+    if ((!isAlone && this.#hasGatheredTooMuch) || this.#overfillsStream(watcher)) {
       this.#drop(watcher, main);
       this.#dependencies.onPostponed(watcher);
       return;
@@ -203,7 +211,19 @@ export class Pass {
     const bytes = event.encoded(watcher.prevKv);
     if (batch.isEmpty) this.#pending.push(watcher);
     batch.add(main, bytes);
+    watcher.owner.gatheredBytes += bytes.length;
     this.#turnBytes += bytes.length;
+  }
+
+  /**
+   * All that is collected for a stream is sent, even if it fills meanwhile: otherwise a large revision would be read
+   * again for every few watchers. So its watchers together may collect only about as much as is read for them.
+   */
+  #overfillsStream({ owner, batch }: Watcher): boolean {
+    if (owner.gatheredBytes <= MAX_TURN_BYTES.value || owner.gatheredBytes === batch.sizeBytes)
+      return false;
+    const readBytes = Math.max(this.#readBytes, this.#lastReadBytes, this.#gatheredBytes);
+    return owner.gatheredBytes > Math.min(readBytes + MAX_TURN_BYTES.value, MAX_STREAM_BYTES.value);
   }
 
   get #hasGatheredTooMuch(): boolean {
@@ -216,6 +236,7 @@ export class Pass {
     const { batch } = watcher;
     const revision = batch.isEmpty ? main : batch.firstRevision;
     this.#gatheredEvents -= batch.events.length;
+    watcher.owner.gatheredBytes -= batch.sizeBytes;
     batch.clear();
     this.leave(watcher, revision);
   }
@@ -245,6 +266,7 @@ export class Pass {
   /** Ends a turn at the end of a revision: everything below `next` has been processed. */
   finishTurn(next: number): void {
     invariant(next >= this.cursor, 'a pass only moves forward', next, this.cursor);
+    this.readRevisions += next - this.cursor;
     this.cursor = next;
     this.reached = next - 1;
     this.renewTurn();
@@ -260,18 +282,23 @@ export class Pass {
       if (responses === RESPONSES_PER_TURN.value || events >= EVENTS_PER_TURN.value) break;
       responses++;
       const { batch } = watcher;
+      watcher.owner.gatheredBytes = 0;
       if (batch.isEmpty) continue;
       if (watcher.state !== 'unsynced') batch.clear();
-      else if (watcher.owner.isPaused) this.#drop(watcher, this.cursor);
       else {
         events += batch.events.length;
         this.#deliver(watcher);
       }
     }
     this.#pending = responses === pending.length ? [] : pending.slice(responses);
-    if (this.#pending.length > 0) return;
+    if (this.#pending.length === 0) this.#beginCollection();
+  }
+
+  #beginCollection(): void {
     this.#gatheredEvents = 0;
     this.#gatheredBytes = 0;
+    this.#lastReadBytes = this.#readBytes;
+    this.#readBytes = 0;
   }
 
   #isFull(batch: { revisions: number; sizeBytes: number }): boolean {

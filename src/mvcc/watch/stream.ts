@@ -51,6 +51,7 @@ export class HubStream implements WatchStream, WatcherOwner {
   /** Watchers that lag behind. While the stream is paused, they wait here for {@link resume}. */
   readonly unsynced = new Set<Watcher>();
   catchingUp = 0;
+  gatheredBytes = 0;
   progressRevision = 0;
   private readonly hub: StreamHub;
   private readonly watchers = new Map<bigint, Watcher>();

@@ -17,8 +17,10 @@ export interface WatcherOwner {
   /** Answers the progress requests that have waited, if the client has been sent all events by now. */
   answerProgressRequests(): void;
   readonly sink: WatchSink;
-  /** The sink is full, so nothing may be sent. */
+  /** The sink is full, so no more events may be collected for it. */
   isPaused: boolean;
+  /** Size of the events that a pass has collected for all of the stream's watchers. */
+  gatheredBytes: number;
   /** The stream's watchers that lag behind. */
   readonly unsynced: Set<Watcher>;
   /** The number of its watchers that are catching up. The next ones start when all of these have finished. */
@@ -53,6 +55,8 @@ export class Watcher {
   #knownRevision: number;
   /** Whether events were sent since the last tick of the progress timer. */
   sentSinceTick = false;
+  /** See `PacedWatcher`. */
+  leadRevisions: number | undefined = undefined;
   /** Collected events that are not sent yet. Used only within one synchronous step or slice. */
   readonly batch = new EventBatch();
 

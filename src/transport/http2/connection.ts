@@ -4,6 +4,7 @@ import { errorText } from '../../base/errors.js';
 import { knob, relate } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { readSocket } from '../../base/socket-input.js';
+import type { TimeShare } from '../../base/time-share.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
 import { FloodGuard } from './flood-guard.js';
@@ -44,8 +45,8 @@ export interface ConnectionDependencies {
   readonly flushQueue: FlushQueue;
   /** For the first input of connections, and their ends. */
   readonly pacer: TurnQueue;
-  /** Connections that send much wait here, so that all of them together send only one part per turn. */
-  readonly largeOutput: TurnQueue;
+  /** Connections that send much wait here, so that all of them together take only their share of a turn. */
+  readonly largeOutput: TimeShare;
   /**
    * The same for connections that send only responses, such as lists. These may be throttled.
    * Connections with watch events are not, or watchers would fall behind. A large event that
@@ -326,7 +327,7 @@ export class Connection implements Flushable {
     };
     if (this.#output.lastWriteBytes < LARGE_WRITE_BYTES.value) clock.setImmediate(resume);
     else if (this.#sender.hasOnlyAnswersQueued) longAnswers.add(resume);
-    else largeOutput.add(resume);
+    else largeOutput.run(resume);
   }
 
   #sendNext(): void {

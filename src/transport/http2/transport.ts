@@ -5,6 +5,7 @@ import { type Clock, systemClock } from '../../base/clock.js';
 import type { FairShare } from '../../base/fair-share.js';
 import { knob } from '../../base/knob.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
+import { TimeShare } from '../../base/time-share.js';
 import { TurnQueue } from '../../base/turn-queue.js';
 import { startDrainTimer } from '../drain-timer.js';
 import type { GrpcTransport, GrpcTransportOptions } from '../grpc-transport.js';
@@ -61,7 +62,7 @@ class SocketTransport implements GrpcTransport {
   readonly #timers: TimerWheel;
   readonly #flushQueue = new FlushQueue();
   readonly #pacer: TurnQueue;
-  readonly #largeOutput: TurnQueue;
+  readonly #largeOutput: TimeShare;
   readonly #longAnswers: TurnQueue;
   readonly #compressor: Compressor;
   readonly #memory: MemoryBudget;
@@ -84,7 +85,7 @@ class SocketTransport implements GrpcTransport {
     const clock = this.#clock;
     this.#pacer = new TurnQueue({ clock }, CONNECTION_STEPS_PER_TURN.value);
     this.#compressor = new Compressor(clock);
-    this.#largeOutput = new TurnQueue({ clock });
+    this.#largeOutput = new TimeShare(clock);
     this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });
     this.#deadlines = new TimerWheel({ tickMs: DEADLINE_TICK_MS }, { clock });
     const tickMs = timerTickMs(this.#options);
