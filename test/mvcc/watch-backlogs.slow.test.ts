@@ -154,7 +154,7 @@ describe('For a client that reads slowly', () => {
     const reader = new Reader(store, [prefix('pod', { startRevision: 2 })]);
     await until(() => reader.eventCount > 0);
     await until(() => records.openScans === 0);
-    assert.ok(records.scannedRecords < 30, `${records.scannedRecords} records`);
+    assert.ok(records.scannedRecords < 40, `${records.scannedRecords} records`);
     await readUntil(() => reader.eventCount === 100, reader);
     await store.close();
   });

@@ -1,11 +1,10 @@
 import { type Clock, sleep } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
-import { Bucket } from '../../storage/backend/index.js';
 import type { KeySpace } from '../key-space.js';
 import { RevisionGaps } from '../revision-gaps.js';
-import { codeOfRevisionKey, encodeMainRevision, mainOfRevisionKey } from '../revision-key.js';
-import type { RecordScanRange, RecordStore } from '../types.js';
+import { codeOfRevisionKey, mainOfRevisionKey } from '../revision-key.js';
+import type { RecordStore } from '../types.js';
 import { CatchUpPace } from './catch-up-pace.js';
 import { Pass, type PassOptions } from './pass.js';
 import { StoredChanges } from './stored-changes.js';
@@ -62,6 +61,7 @@ export class CatchUp {
   private readonly dependencies: CatchUpDependencies;
   private readonly watchersPerTurn: number;
   private readonly pace: CatchUpPace;
+  private readonly stored: StoredChanges;
   /** A lagging watcher is in at most one of `pass`, `arriving` and `later`. */
   private readonly pass: Pass;
   /** New watchers. They will join this pass or the next one. */
@@ -72,8 +72,6 @@ export class CatchUp {
   private middle: Middle | undefined;
   /** The store's revision when a pass last began with the oldest watcher. Passes return to that one from here. */
   private returnRevision = 0;
-  /** The last scan of the record store, and the compacted revision when it began. */
-  private stored: { changes: StoredChanges; compactedRevision: number } | undefined;
   private isRunning = false;
   /** Number of failed reads since the cursor last moved. */
   private failures = 0;
@@ -85,6 +83,7 @@ export class CatchUp {
     this.watchersPerTurn = Math.max(1, options.sliceWork / WORK_PER_WATCHER);
     this.dependencies = dependencies;
     this.pace = new CatchUpPace({ clock, store: space });
+    this.stored = new StoredChanges(dependencies);
     const onPostponed = (watcher: Watcher): void => void this.later.add(watcher);
     this.pass = new Pass(options, { space, logger, onFailed, onPostponed });
   }
@@ -111,7 +110,7 @@ export class CatchUp {
   /** Ends the pass and removes all watchers; their next revisions are correct afterwards. */
   clear(): void {
     this.middle = undefined;
-    this.stored?.changes.close();
+    this.stored.close();
     this.pass.end();
     this.pass.takeReceivers();
     this.arriving.clear();
@@ -178,28 +177,10 @@ export class CatchUp {
     let high = needed.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (await this.isReadableFrom(needed[middle] ?? 0)) high = middle;
+      if (await this.stored.isReadableFrom(needed[middle] ?? 0)) high = middle;
       else low = middle + 1;
     }
     return needed[low] ?? Number.POSITIVE_INFINITY;
-  }
-
-  private async isReadableFrom(revision: number): Promise<boolean> {
-    try {
-      for await (const _batch of this.dependencies.store.scan(Bucket.key, this.rangeFrom(revision)))
-        break;
-      return true;
-    } catch {
-      return false;
-    }
-  }
-
-  /** The changes from a revision on that are only in the record store. */
-  private rangeFrom(revision: number): RecordScanRange {
-    const { space } = this.dependencies;
-    const end = Math.max(revision, Math.min(space.records.recent.completeFrom, space.revision + 1));
-    const [gte, lt] = [encodeMainRevision(revision), encodeMainRevision(end)];
-    return { gte, lt, isChecked: true, isUrgent: true };
   }
 
   private async runPasses(epoch: number): Promise<void> {
@@ -327,7 +308,7 @@ export class CatchUp {
   private startAgain(): void {
     this.middle = undefined;
     this.returnRevision = 0;
-    this.stored?.changes.close();
+    this.stored.close();
     for (const watcher of this.pass.end()) this.arriving.add(watcher);
   }
 
@@ -359,12 +340,11 @@ export class CatchUp {
   private async scanStore(epoch: number): Promise<void> {
     const { space, store } = this.dependencies;
     let next = this.pass.cursor;
-    const changes = this.storedChangesFrom(next);
-    const { end } = changes;
+    const { batches, end } = this.stored.from(next);
     const gaps = new RevisionGaps(next);
     // A compaction may come before the store opens its view, or between two batches of one revision.
     let { compactedRevision } = space;
-    for await (const batch of changes.from(next)) {
+    for await (const batch of batches) {
       if (!this.survivesWait(epoch, compactedRevision)) return;
       if (gaps.isIn(batch, space.compactedRevision)) await store.checkComplete?.();
       if (!this.survivesWait(epoch, compactedRevision)) return;
@@ -388,18 +368,6 @@ export class CatchUp {
     if (!this.survivesWait(epoch, compactedRevision)) return;
     if (gaps.isAtEnd(end, space.compactedRevision)) await store.checkComplete?.();
     if (this.epoch === epoch) this.finishTurn(end);
-  }
-
-  private storedChangesFrom(first: number): StoredChanges {
-    const { space, store, clock } = this.dependencies;
-    const { compactedRevision } = space;
-    if (this.stored?.compactedRevision === compactedRevision && this.stored.changes.has(first))
-      return this.stored.changes;
-    this.stored?.changes.close();
-    const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
-    const scan = store.scan(Bucket.key, this.rangeFrom(first));
-    this.stored = { changes: new StoredChanges({ first, end }, scan, clock), compactedRevision };
-    return this.stored.changes;
   }
 
   /** Lets other work run in the middle of a revision. Returns whether the scan can continue. */
