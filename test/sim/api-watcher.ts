@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import {
   WatchCreateRequest_FilterType as FilterType,
   KV,
@@ -30,6 +31,8 @@ const LONGEST_FUTURE = 5;
 const RACE_INTERVAL_MS = 0.2;
 const RACE_ROUNDS = 20;
 const RACE_ID = 9n;
+/** How long a progress request may wait once the faults and the writes have ended. Until then, it has no deadline. */
+const PROGRESS_MS = 20_000;
 
 const WEIGHTS = {
   create: 24,
@@ -37,6 +40,7 @@ const WEIGHTS = {
   cancel: 14,
   'cancel any id': 3,
   'request progress': 20,
+  'wait for progress': 6,
   'read the revision': 6,
   'stop reading': 4,
   'go on reading': 12,
@@ -81,7 +85,9 @@ export class ApiWatcher {
   /** Whether its open streams have been told of everything up to this revision. It creates no watches from now on. */
   hasHeardOf(revision: number): boolean {
     this.#isEnding = true;
-    return [...this.#current].every(({ isOpen, model }) => !isOpen || model.hasHeardOf(revision));
+    return [...this.#current].every(
+      ({ isOpen, model }) => !isOpen || (model.hasHeardOf(revision) && !model.isOwedProgress),
+    );
   }
 
   /** All revisions must be known. */
@@ -143,6 +149,18 @@ export class ApiWatcher {
     session.requestProgress();
   }
 
+  /** Asks once, and sends nothing more until the answer comes: a later request would hide that this one was dropped. */
+  async #waitForProgress(session: WatchSession): Promise<void> {
+    this.#settle(session);
+    let endMs = Number.POSITIVE_INFINITY;
+    while (session.isOpen && session.model.isOwedProgress) {
+      const { nowMs } = this.#scheduler;
+      if (this.#isEnding) endMs = Math.min(endMs, nowMs + PROGRESS_MS);
+      assert.ok(nowMs < endMs, 'a progress request gets no answer');
+      await this.#pause();
+    }
+  }
+
   async #act(session: WatchSession): Promise<void> {
     const dice = this.#dice;
     const { watches } = session.model;
@@ -161,6 +179,8 @@ export class ApiWatcher {
         return session.cancel(dice.oneOf(IDS));
       case 'request progress':
         return session.requestProgress();
+      case 'wait for progress':
+        return this.#waitForProgress(session);
       case 'read the revision':
         return void session.client
           .call(KV.methods.range, REVISION_READ)

@@ -40,6 +40,7 @@ export interface Rights {
 
 /** What the simulation knows of the member, and a real client would not. */
 export interface MemberFacts {
+  readonly revision: number;
   readonly compactedRevision: number;
   /** Oldest first; never empty. */
   readonly rights: readonly Rights[];
@@ -79,6 +80,8 @@ export class WatchModel {
   readonly #all: Watched[] = [];
   #nextId = 0n;
   #progressRequests = 0;
+  /** The member's revision at the last progress request, until an answer comes or the watches change. */
+  #progressAskedAt: number | undefined;
   /** The start of a response that comes in fragments. */
   #fragments: { readonly id: bigint; readonly events: readonly Event[] } | undefined;
 
@@ -89,6 +92,14 @@ export class WatchModel {
   /** Those whose id is in use. */
   get watches(): readonly Watched[] {
     return [...this.#byId.values()];
+  }
+
+  /** Whether a progress request must still be answered. As in etcd, a watch that has ended or starts later voids it. */
+  get isOwedProgress(): boolean {
+    const { watches } = this;
+    const askedAt = this.#progressAskedAt;
+    if (askedAt === undefined || watches.length === 0) return false;
+    return watches.every(({ state, wish }) => state === 'active' && wish.startRevision <= askedAt);
   }
 
   /** Whether all requests that need an answer have one, and all watches have come this far. */
@@ -104,14 +115,17 @@ export class WatchModel {
   create(wish: Wish): void {
     const { compactedRevision, rights } = this.#member;
     this.#unanswered.push({ wish, compactedRevision, firstRights: rights.length - 1 });
+    this.#progressAskedAt = undefined;
   }
 
   cancel(id: bigint): void {
     this.#unanswered.push(id);
+    this.#progressAskedAt = undefined;
   }
 
   requestProgress(): void {
     this.#progressRequests++;
+    this.#progressAskedAt = this.#member.revision;
   }
 
   take(response: WatchResponse): void {
@@ -202,6 +216,7 @@ export class WatchModel {
   }
 
   #ended({ watchId, cancelReason, compactRevision }: WatchResponse): void {
+    this.#progressAskedAt = undefined;
     if (DENIED.test(cancelReason)) {
       const watched = this.#byId.get(watchId);
       const rights = this.#member.rights.slice(watched?.firstRights);
@@ -258,6 +273,7 @@ export class WatchModel {
   }
 
   #progress(id: bigint, revision: number): void {
+    if (id === NO_ID) this.#progressAskedAt = undefined;
     if (id === NO_ID) assert.ok(this.#progressRequests-- > 0, 'progress that nobody asked for');
     else assert.ok(this.#active(id).wish.progressNotify, 'progress for a watch that wants none');
     for (const watched of id === NO_ID ? this.watches : [this.#active(id)]) {

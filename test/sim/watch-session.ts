@@ -59,6 +59,10 @@ export class WatchSession implements MemberFacts {
     else this.stream.partBytes = partBytes;
   }
 
+  get revision(): number {
+    return this.#server.store.revision;
+  }
+
   get compactedRevision(): number {
     return this.#server.store.compactedRevision;
   }

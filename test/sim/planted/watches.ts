@@ -21,7 +21,7 @@ const { deadCount } = KeyEntry.prototype;
 const { notify } = Notifier.prototype;
 const { wants } = Watcher.prototype;
 const { reportProgressToReader } = WatchHub.prototype;
-const { cancel } = HubStream.prototype;
+const { cancel, requestProgress } = HubStream.prototype;
 const { add } = WatchOutbox.prototype;
 const { events } = TenantQuota.prototype;
 
@@ -55,6 +55,13 @@ const forgetsLag = instead(Watcher.prototype, 'sendProgress', {
   },
 });
 
+export const DROPS_PROGRESS_REQUESTS = instead(HubStream.prototype, 'requestProgress', {
+  value(this: Pick<HubStream, 'isPaused' | 'unsynced'> & { readonly hub: StreamHub }) {
+    const mustWait = this.isPaused || this.unsynced.size > 0 || this.hub.isNotifying;
+    if (!mustWait) requestProgress.call(this);
+  },
+});
+
 export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
   'watchers are told of progress before the events': {
     plant: instead(ProgressTimer.prototype, 'tick', {
@@ -75,6 +82,10 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
     }),
     bias: WATCHES,
+  },
+  'a progress request that has to wait is dropped': {
+    plant: DROPS_PROGRESS_REQUESTS,
+    bias: WHOLE_API,
   },
   'the progress after a read overtakes the events of a watcher that catches up': {
     plant: instead(WatchHub.prototype, 'reportProgressToReader', {
