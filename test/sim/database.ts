@@ -125,7 +125,9 @@ class SimDatabase implements Database {
 
   getSync(key: Buffer): Buffer | undefined {
     this.#assertFiles();
-    return this.#records.get(key.toString('latin1'));
+    const value = this.#records.get(key.toString('latin1'));
+    this.#disk.readRecordBytes += value?.length ?? 0;
+    return value;
   }
 
   async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
@@ -164,6 +166,7 @@ class SimDatabase implements Database {
         if (disk.isUnreadable) throw systemError('EIO', 'a table of the database');
         const found = keys.slice(at, Math.min(end, at + size));
         at += found.length;
+        for (const key of found) disk.readRecordBytes += values.get(key)?.length ?? 0;
         return found.map((key) => [Buffer.from(key, 'latin1'), values.get(key) as Buffer]);
       },
       async close() {},

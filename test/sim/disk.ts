@@ -38,6 +38,8 @@ export class SimDisk extends FileTree {
   isUnreadable = false;
   /** Some of what was written is no longer what it was. */
   isDamaged = false;
+  /** Size of the values that were read from its databases, singly or through views. */
+  readRecordBytes = 0;
 
   /** `loadMs`: how long it takes to read all keys of a database, which others need not wait for. */
   constructor(dice: Dice, loadMs = 0) {

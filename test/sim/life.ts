@@ -17,6 +17,8 @@ export interface MachineClock {
  * waits while it stands still.
  */
 export class Life implements Clock {
+  /** How long a turn takes. In a busy process it is longer, so several requests arrive during each. */
+  turnMs = TURN_MS;
   readonly #clock: MachineClock;
   readonly #scheduler: Scheduler;
   #isAlive = true;
@@ -141,6 +143,6 @@ export class Life implements Clock {
   setImmediate(callback: () => void): void {
     const { turns } = this.#scheduler;
     turns.set(this, (turns.get(this) ?? 0) + 1);
-    this.later(TURN_MS, callback);
+    this.later(this.turnMs, callback);
   }
 }
