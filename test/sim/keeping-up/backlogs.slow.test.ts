@@ -1,6 +1,7 @@
 /** A backlog drains while the writes go on, and a progress request that meets it is answered afterwards. */
 import assert from 'node:assert/strict';
 import { type Clock, nextTurn } from '../../../src/base/clock.js';
+import { CatchUp, type CatchUpDependencies } from '../../../src/mvcc/watch/catch-up.js';
 import { CatchUpPace } from '../../../src/mvcc/watch/catch-up-pace.js';
 import { WatchHub } from '../../../src/mvcc/watch/hub.js';
 import type { RevisionChanges } from '../../../src/mvcc/watch/notifier.js';
@@ -17,7 +18,10 @@ const LIMITS = {
   'notifier.WORK_PER_TURN': 8,
   'notifier.MAX_REVISIONS_AT_WORK': 4,
   'defaults.SLICE_WORK': 20,
+  'time-share.MAX_STEPS_PER_TURN': 1,
 };
+/** One step of a pass now reads fewer changes than a turn brings. Steps take no virtual time, so only their number ends a turn. */
+const SMALL_STEPS = { ...LIMITS, 'defaults.SLICE_WORK': 2, 'time-share.MAX_STEPS_PER_TURN': 8 };
 /** Without a backlog, the event of a put comes within a few turns. */
 const USUAL_LAG = 5 * PUTS_PER_TURN;
 /** It takes 9 to 25. */
@@ -48,6 +52,11 @@ const ONE_REVISION_PER_TURN = instead(WatchHub.prototype, 'notify', {
   },
 });
 const PASS_ALWAYS_GIVES_WAY = instead(CatchUpPace.prototype, 'part', { get: () => 1 / 8 });
+const ONE_STEP_PER_TURN = instead(CatchUp.prototype, 'nextTurn', {
+  value(this: { readonly dependencies: CatchUpDependencies }) {
+    return nextTurn(this.dependencies.clock);
+  },
+});
 
 /**
  * Sends puts at a fixed rate, whether or not they are answered. So the lag also grows if the member makes writers wait.
@@ -109,4 +118,10 @@ trap(
   'so does a watcher that starts in the past',
   { 'a pass gives way although it falls behind': PASS_ALWAYS_GIVES_WAY },
   () => BusyMember.play(LIMITS, watchThePast),
+);
+
+trap(
+  'it also does if a turn brings more changes than one step of a pass reads',
+  { 'a pass takes one step in each turn': ONE_STEP_PER_TURN },
+  () => BusyMember.play(SMALL_STEPS, watchThePast),
 );

@@ -95,7 +95,8 @@ export class BusyMember {
     await this.cluster.settle(Promise.all(puts));
   }
 
-  watch(createRequest: Init<WatchCreateRequest>): Reader {
+  /** Opens a stream with these watches. */
+  watch(...createRequests: Init<WatchCreateRequest>[]): Reader {
     const stream = this.client.open(Watch.methods.watch.path, {
       take(message) {
         const { events, watchId } = WatchResponse.decode(message);
@@ -105,7 +106,8 @@ export class BusyMember {
       ended: (reason) => assert.fail(`a watch stream ends: ${reason}`),
     });
     const reader: Reader = { stream: stream ?? assert.fail(), events: 0, progressReports: 0 };
-    reader.stream.send(WatchRequest.encode({ createRequest }));
+    for (const createRequest of createRequests)
+      reader.stream.send(WatchRequest.encode({ createRequest }));
     return reader;
   }
 }
