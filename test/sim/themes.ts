@@ -282,6 +282,7 @@ export const LAGGING_WATCHERS: Bias = {
     'defaults.SLICE_WORK': 1,
     'revision-ring.INITIAL_CAPACITY': 4,
     'revision-ring.MAX_CAPACITY': 16,
+    'time-share.MAX_STEPS_PER_TURN': 1,
     'watch-outbox.MAX_BLOCK_BYTES': 1,
     'watch-outbox.MAX_WAITING_BYTES': 1,
   },

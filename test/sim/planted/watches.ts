@@ -45,6 +45,7 @@ const LAGGING_QUOTAS: Bias = {
     'defaults.SLICE_WORK': 1,
     'notifier.MAX_GATHERED_EVENTS': 1,
     'pass.RESPONSES_PER_TURN': 1,
+    'time-share.MAX_STEPS_PER_TURN': 1,
   },
 };
 
