@@ -45,6 +45,18 @@ test('what an entry of the log waits for goes before all that clients read', asy
   await store.close();
 });
 
+test('reads of clients end while entries of the log keep asking for long reads', async () => {
+  const store = await openStore(new MemoryStore());
+  let [ended, entries] = [0, 0];
+  const tell = (event: string) => event === 'ends' && ended++;
+  const reads = Array.from({ length: 40 }, () => begin(store, 5, tell));
+  for (; ended < reads.length && entries < 1000; entries++) await begin(store, 4, () => {}, true);
+  // The 200 slices of the clients alternate with as many of the entries.
+  assert.ok(entries <= 51, `${entries} entries`);
+  await Promise.all(reads);
+  await store.close();
+});
+
 test('reads that wait for their place end when the content goes', async () => {
   const store = await openStore(new MemoryStore());
   const reads = Array.from({ length: 40 }, () => begin(store, 5, () => {}));

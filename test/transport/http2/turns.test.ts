@@ -11,6 +11,7 @@ import {
   type RpcMethod,
 } from '../../../src/transport/index.js';
 import { sortConnection } from '../../../src/transport/listener.js';
+import { useLimits } from '../../support/limits.js';
 import { block, frame, message, REQUEST, setting, uint32 } from './raw-client.js';
 
 const ANSWER_BYTES = 32 << 20;
@@ -198,6 +199,8 @@ function startHearing(context: TestContext) {
 }
 
 test('clients that come and go together take turns, and one that was there does not wait for them', async (context) => {
+  // The test's own work would count as that of other clients, and earn the crowd more steps.
+  context.after(useLimits({ 'turn-queue.MAX_SHARE_MS': 0 }));
   const { heard, connect } = startHearing(context);
   const regular = connect();
   for (let count = 0; count < 10; count++) await nextTurn().then(() => say(regular, 'earlier'));
