@@ -63,6 +63,29 @@ test('a compaction leaves most of the buffer to clients while the disk is behind
   assert.deepEqual(keptRevisions(records), ['51']);
 });
 
+test('a compaction removes many slices for each flush while clients keep the buffer in use', async () => {
+  /** Clients use half of the buffer all the time, and it would hold 256 removals. */
+  class BusyStore extends MemoryStore {
+    unflushedShare = 0.5;
+    readonly removedPerFlush: number[] = [];
+
+    override delete(bucket: Bucket, key: Buffer): void {
+      super.delete(bucket, key);
+      this.unflushedShare += 1 / 256;
+    }
+
+    async whenWritten(): Promise<void> {
+      this.removedPerFlush.push((this.unflushedShare - 0.5) * 256);
+      this.unflushedShare = 0.5;
+    }
+  }
+  const records = new BusyStore();
+  const store = await openStore(records, { compactionBatchLimit: 4 });
+  for (let count = 0; count < 200; count++) put(store, 'a', '1');
+  assert.equal(await store.compact(store.revision), 'finished');
+  assert.deepEqual(records.removedPerFlush, [4, 64, 64, 64]);
+});
+
 test('a compaction keeps the empty record of a restore with --bump-revision, as etcd does', async () => {
   const records = new MemoryStore();
   records.put(Bucket.key, encodeMainRevision(5), Buffer.alloc(0));

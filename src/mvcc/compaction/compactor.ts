@@ -18,7 +18,10 @@ import { KeptRevisions } from './kept-revisions.js';
 import { type SweepOwner, sweepRecords } from './sweep.js';
 import { SweepPacer } from './sweep-pacer.js';
 
-/** Behind a slow disk, the rest of the store's buffer is kept for the writes of clients. */
+/**
+ * Behind a slow disk, the rest of the store's buffer is kept for the writes of clients. If these use more than this share
+ * themselves, removals may add as much after each flush. One slice for each flush was 1,000 records a second.
+ */
 const BUFFER_SHARE = 1 / 4;
 
 export interface CompactorOptions {
@@ -85,6 +88,8 @@ export class Compactor {
   private isStopped = false;
   /** The store has records that the index has dropped, or may have. Only a sweep finds them. */
   private hasLeftovers = false;
+  /** The share of the store's buffer that removals may still take before they wait for a flush. */
+  private allowedShare = 0;
   /** Step 2 is under way. */
   isTrimming = false;
   /** Counters for metrics. */
@@ -335,12 +340,17 @@ export class Compactor {
     const { store, clock } = this.dependencies;
     await this.write(() => {
       const startMs = clock.nowMs();
+      const shareBefore = store.unflushedShare ?? 0;
       for (const { key, recordBytes } of this.removals) store.delete(Bucket.key, key, recordBytes);
+      this.allowedShare -= (store.unflushedShare ?? 0) - shareBefore;
       this.counts.storePausesMs.observe(clock.nowMs() - startMs);
     });
     this.counts.removedRecords += this.removals.length;
     this.removals = [];
-    if ((store.unflushedShare ?? 0) > BUFFER_SHARE) await store.whenWritten?.();
+    if (this.allowedShare <= 0 && (store.unflushedShare ?? 0) > BUFFER_SHARE) {
+      await store.whenWritten?.();
+      this.allowedShare = BUFFER_SHARE;
+    }
     await (pauseMs > 0 ? this.rest(pauseMs) : nextTurn(clock));
     this.checkStopped();
   }
