@@ -6,6 +6,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import type { Message } from '../../../src/transport/handler.js';
 import { Compressor } from '../../../src/transport/http2/grpc/compressor.js';
 import { ErrorCode, FrameType } from '../../../src/transport/http2/protocol.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { RawClient, requestWith, setting, uint32 } from './raw-client.js';
 import { serveHttp2 } from './service.js';
 
@@ -109,4 +110,48 @@ test('one turn of the event loop compresses only a few short messages', async ()
   assert.deepEqual(atOnce, [true, true, true, false]);
   const later = await Promise.all(Array.from({ length: 10 }, () => compress(compressor, bytes)));
   for (const result of later) assert.ok(result && gunzipSync(result).equals(bytes));
+});
+
+/** The event loop is never idle, so all time that passes is other work. */
+class BusyClock extends ManualClock {
+  override idleMs(): number {
+    return 0;
+  }
+}
+
+test('the longer other work takes, the more short messages a turn compresses, up to a limit', () => {
+  const compressedAfter = (otherMs: number): number => {
+    const clock = new BusyClock();
+    const compressor = new Compressor(clock);
+    const message = Buffer.alloc(30 * 1024, 'short');
+    let [count, inFirstTurn] = [0, 0];
+    while (compressor.compressNow(message) !== undefined);
+    for (let added = 0; added < 50; added++) compressor.add({ message, done: () => count++ });
+    clock.setImmediate(() => (inFirstTurn = count));
+    clock.holdUp(otherMs);
+    clock.runImmediates();
+    assert.equal(count, 50);
+    return inFirstTurn;
+  };
+  assert.deepEqual([0, 10, 1000].map(compressedAfter), [2, 10, 20]);
+});
+
+test('long messages do not wait for the thread pool one by one while other work makes turns long', async () => {
+  const compressedWithFirst = async (clock: ManualClock): Promise<number> => {
+    const compressor = new Compressor(clock);
+    const bytes = Buffer.alloc(62 * 1024, 'long');
+    let count = 0;
+    const results = Array.from({ length: 20 }, () =>
+      compress(compressor, bytes).finally(() => count++),
+    );
+    clock.holdUp(10);
+    await results[0];
+    await new Promise(process.nextTick);
+    const withFirst = count - 1;
+    for (const result of await Promise.all(results))
+      assert.ok(result && gunzipSync(result).equals(bytes));
+    return withFirst;
+  };
+  assert.equal(await compressedWithFirst(new BusyClock()), 5);
+  assert.equal(await compressedWithFirst(new ManualClock()), 0);
 });

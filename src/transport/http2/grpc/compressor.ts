@@ -9,6 +9,9 @@ export const MIN_COMPRESSED_BYTES = knob('compressor.MIN_COMPRESSED_BYTES', 1024
 const MAX_SHORT_BYTES = knob('compressor.MAX_SHORT_BYTES', 32 * 1024, [100]);
 /** How much of the short ones is compressed in one turn of the event loop: about 2 ms. */
 const TURN_BYTES = knob('compressor.TURN_BYTES', 64 * 1024, [100]);
+const TURN_MS = 2;
+/** What waits gets as much time as other work has taken meanwhile, but no more than this. */
+const MAX_SHARE_MS = knob('compressor.MAX_SHARE_MS', 20, [0]);
 /** Setting zlib up costs as much as compressing this. */
 const SETUP_BYTES = 2 * 1024;
 /** Long messages take turns, with a part of this size each. */
@@ -23,6 +26,8 @@ export interface Compression {
   readonly done: (compressed: Buffer | undefined) => void;
 }
 
+type CompressorClock = Pick<Clock, 'setImmediate' | 'nowMs' | 'idleMs'>;
+
 interface Progress {
   readonly gzip: Gzip;
   readonly output: Buffer[];
@@ -33,9 +38,12 @@ interface Progress {
  * Compresses the responses of all connections with gzip, without holding up the event loop. It uses
  * one thread of the pool at a time, because the WAL and LevelDB need the others. Each stream has at
  * most one message here.
+ *
+ * A fixed amount for each turn, or for each trip to the pool, would fall behind whenever turns are
+ * long. So other work earns the waiting messages a share of the event loop's time.
  */
 export class Compressor {
-  readonly #clock: Pick<Clock, 'setImmediate'>;
+  readonly #clock: CompressorClock;
   readonly #short = new Set<Compression>();
   /** In the order of their turns. */
   readonly #long = new Set<Compression>();
@@ -43,18 +51,18 @@ export class Compressor {
   readonly #postponed = new Set<Compression>();
   readonly #begun = new Map<Compression, Progress>();
   #bytesInTurn = 0;
+  /** When a short message was last compressed. */
+  #compressedAtMs = 0;
   #isPoolBusy = false;
 
-  constructor(clock: Pick<Clock, 'setImmediate'>) {
+  constructor(clock: CompressorClock) {
     this.#clock = clock;
   }
 
   /** The result at once, if the message is short and this turn has time left. */
   compressNow(message: Message): Buffer | undefined {
     if (isLong(message) || this.#bytesInTurn >= TURN_BYTES.value) return undefined;
-    if (this.#bytesInTurn === 0) this.#clock.setImmediate(() => this.#beginTurn());
-    this.#bytesInTurn += SETUP_BYTES + message.length;
-    return gzipSync(bytesOf(message));
+    return this.#compressShort(message);
   }
 
   /** For a message that `compressNow` has not taken. */
@@ -70,14 +78,40 @@ export class Compressor {
     this.#nextPart();
   }
 
+  #compressShort(message: Message): Buffer {
+    if (this.#bytesInTurn === 0) this.#clock.setImmediate(() => this.#beginTurn());
+    this.#bytesInTurn += SETUP_BYTES + message.length;
+    const compressed = gzipSync(bytesOf(message));
+    this.#compressedAtMs = this.#clock.nowMs();
+    return compressed;
+  }
+
   #beginTurn(): void {
+    const otherMs = this.#clock.nowMs() - this.#compressedAtMs;
+    const maxBytes = Math.max(TURN_BYTES.value, shareBytes(otherMs));
     this.#bytesInTurn = 0;
     for (const compression of this.#short) {
-      const compressed = this.compressNow(compression.message);
-      if (compressed === undefined) return;
+      if (this.#bytesInTurn >= maxBytes) return;
       this.#short.delete(compression);
-      compression.done(compressed);
+      compression.done(this.#compressShort(compression.message));
     }
+  }
+
+  /** Compresses the next long messages without the pool, while they are one part in memory and fit into `leftBytes`. */
+  #catchUp(leftBytes: number): void {
+    for (const compression of this.#long) {
+      const { message, done } = compression;
+      const costBytes = SETUP_BYTES + message.length;
+      const needsPool = message.length > PART_BYTES.value || supplyOf(message) !== undefined;
+      if (needsPool || costBytes > leftBytes) return;
+      leftBytes -= costBytes;
+      this.#long.delete(compression);
+      done(gzipSync(bytesOf(message)));
+    }
+  }
+
+  get #busyMs(): number {
+    return this.#clock.nowMs() - this.#clock.idleMs();
   }
 
   #nextPart(): void {
@@ -96,7 +130,9 @@ export class Compressor {
         continue;
       }
       this.#isPoolBusy = true;
+      const busyBeforeMs = this.#busyMs;
       void this.#compressPart(compression).then(() => {
+        this.#catchUp(shareBytes(this.#busyMs - busyBeforeMs));
         this.#isPoolBusy = false;
         this.#nextPart();
       });
@@ -122,6 +158,9 @@ export class Compressor {
     this.#begun.delete(compression);
   }
 }
+
+const shareBytes = (otherMs: number): number =>
+  (Math.min(otherMs, MAX_SHARE_MS.value) / TURN_MS) * TURN_BYTES.value;
 
 const isLong = (message: Message): boolean =>
   message.length > MAX_SHORT_BYTES.value || supplyOf(message) !== undefined;
