@@ -91,6 +91,8 @@ function start() {
         send({ createRequest: { key: Buffer.from(key), ...more } }),
       cancel: (watchId: bigint) => send({ cancelRequest: { watchId } }),
       requestProgress: () => send({ progressRequest: {} }),
+      /** Makes room for one response. */
+      readOne: () => receiver.drained(),
       readOn: () => {
         client.isReading = true;
         receiver.drained();
@@ -272,4 +274,23 @@ test('progress does not wait for watches that have ended', async () => {
   await streamAt(2).respond(50, { canceled: true, cancelReason: 'no permission' });
   const ends = ['1: canceled 50', '2: canceled 50'];
   assert.deepEqual(client.lines.slice(3), [...ends, '-1: progress 50']);
+});
+
+test('the watches of a slow client take turns, however far one of them is behind', async () => {
+  const { connect, streamAt } = start();
+  const client = connect();
+  for (const [index, key] of ['busy', 'quiet'].entries()) {
+    await client.watch(key);
+    await streamAt(index).created(1);
+  }
+  // They keep the proxy reading from the member.
+  for (const [index, key] of ['busy', 'quiet'].entries()) {
+    await connect().watch(key);
+    await streamAt(2 + index).created(1);
+  }
+  client.isReading = false;
+  for (const revision of [2, 3, 4, 5]) await streamAt(0).event(revision);
+  await streamAt(1).event(6);
+  for (let count = 0; count < 4; count++) client.readOne();
+  assert.deepEqual(client.lines.slice(2), ['0: 2', '0: 3', '1: 6', '0: 4', '0: 5']);
 });

@@ -136,6 +136,8 @@ class ClientWatches implements StreamReceiver, ClientStream {
     this.isBlocked = false;
     for (const watch of [...this.#watches.values()]) {
       if (this.isBlocked) return;
+      // It goes to the end of the line. Otherwise a busy watch would take all that the client reads.
+      if (this.#watches.delete(watch.id)) this.#watches.set(watch.id, watch);
       watch.source?.catchUp(watch);
     }
   }
