@@ -19,6 +19,8 @@ export class AcceptHold {
   #held: (() => void)[] | undefined;
   #hasAccepted = false;
   #endMs: number | undefined;
+  #count = 0;
+  #hasTooFew = false;
 
   constructor(dependencies: AcceptHoldDependencies) {
     this.#dependencies = dependencies;
@@ -35,9 +37,10 @@ export class AcceptHold {
     else this.#held.push(callback);
   }
 
-  /** Call it for each new connection. */
-  accepted(): void {
+  /** Call it for each new connection. The time limit does not end a hold that has accepted fewer than `minCount`. */
+  accepted(minCount = 1): void {
     this.#hasAccepted = true;
+    this.#hasTooFew = ++this.#count < minCount;
     if (this.#held !== undefined) return;
     this.#held = [];
     this.#endMs = undefined;
@@ -48,13 +51,14 @@ export class AcceptHold {
     const { nowMs, setImmediate } = this.#dependencies;
     // The first turn does not count: it has run the work that waited for the last hold.
     this.#endMs ??= nowMs() + MAX_HOLD_MS.value;
-    if (this.#hasAccepted && nowMs() < this.#endMs) {
+    if (this.#hasAccepted && (this.#hasTooFew || nowMs() < this.#endMs)) {
       this.#hasAccepted = false;
       setImmediate(this.#turnEnds);
       return;
     }
     const held = this.#held ?? [];
     this.#held = undefined;
+    this.#count = 0;
     for (const callback of held) setImmediate(callback);
   };
 }

@@ -19,6 +19,8 @@ import {
 import { PipelinedResponses } from '../../src/embed/pipelined-responses.js';
 import { HttpExchange } from '../../src/http/gateway/exchange.js';
 import { PEER_SERVER_OPTIONS } from '../../src/peer/index.js';
+import { useLimits } from '../support/limits.js';
+import { turns, until } from '../support/wait.js';
 
 const REQUEST = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 
@@ -132,6 +134,49 @@ describe('a connection with several requests', () => {
     const client = await connectTo(http, t);
     client.write(REQUEST.repeat(2));
     await once(client, 'close');
+  });
+});
+
+describe('requests that arrive together', () => {
+  const paths = Array.from({ length: 100 }, (_, number) => `/${number}`);
+  const requests = paths.map((path) => REQUEST.replace('/', path)).join('');
+  /** Otherwise a turn takes more of them on a slow machine. */
+  const withoutTimeShare = (t: TestContext): void =>
+    t.after(useLimits({ 'turn-queue.MAX_SHARE_MS': 0 }));
+
+  test('take turns, in the order of their arrival', async (t) => {
+    withoutTimeShare(t);
+    const handled: string[] = [];
+    const http = createHttp1Server({ handler: ({ url = '' }) => void handled.push(url) });
+    (await connectTo(http, t)).write(requests);
+    for (let known = 0; known < paths.length; ) {
+      await turns();
+      // Those that are handled at once, and the first of those that have waited.
+      assert.ok(handled.length - known <= 64, `${handled.length - known} requests in one turn`);
+      known = handled.length;
+    }
+    assert.deepEqual(handled, paths);
+  });
+
+  test('are not handled if their connection is closed while they wait', async (t) => {
+    withoutTimeShare(t);
+    const handled: string[] = [];
+    const http = createHttp1Server({
+      handler({ url = '', socket }) {
+        if (handled.push(url) === 40) socket.destroy();
+      },
+    });
+    (await connectTo(http, t)).write(requests);
+    await until(() => handled.length >= 40);
+    await turns(10);
+    assert.deepEqual(handled, paths.slice(0, 40));
+  });
+
+  test('are all answered if the client ends its side while they wait', async (t) => {
+    withoutTimeShare(t);
+    const http = createHttp1Server({ handler: (_request, response) => response.end() });
+    const answers = await (await connectTo(http, t)).end(requests).toArray();
+    assert.equal(answers.join('').match(/HTTP\/1.1 200 /g)?.length, paths.length);
   });
 });
 

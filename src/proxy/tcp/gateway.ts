@@ -1,7 +1,7 @@
 import { once, setMaxListeners } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
-import type { Clock } from '../../base/clock.js';
+import { acceptHold, type Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { dial, probeWhenIdle, within } from '../../base/go/net.js';
 import { LimitedLog } from '../../base/limited-log.js';
@@ -31,6 +31,8 @@ export interface GatewayDependencies {
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 /** A server that does not accept a connection within this time counts as unreachable. */
 const DIAL_TIMEOUT_MS = 5000;
+/** The gateway holds back only its output, and reading from many busy clients can use up the time of a hold. */
+const MIN_ACCEPTED_PER_HOLD = 128;
 
 /**
  * Forwards TCP connections to the servers of a cluster in turn, whatever protocol they use. Each side is read
@@ -104,6 +106,7 @@ export class TcpGateway {
   }
 
   async #serve(client: Socket): Promise<void> {
+    acceptHold.accepted(MIN_ACCEPTED_PER_HOLD);
     this.#track(client);
     for (;;) {
       const backend = this.#backends.pick();
@@ -218,13 +221,26 @@ function join(client: Socket, server: Socket, serverFailed: () => void): void {
   }
   passResetOn(client, server);
   passResetOn(server, client, serverFailed);
+  holdWhileAccepting(client, server);
+  holdWhileAccepting(server, client);
   // `pipeline` ends the other side when one side ends, and destroys both if one fails.
   pipeline(client, server, () => {});
   pipeline(server, client, () => {});
 }
 
+/** Collects the output, so that busy clients wait while connections are accepted. `pipeline` limits how much that is. */
+function holdWhileAccepting(from: Socket, to: Socket): void {
+  from.on('data', () => {
+    if (!acceptHold.isActive || to.writableCorked > 0) return;
+    to.cork();
+    acceptHold.setImmediate(() => to.uncork());
+  });
+}
+
 function passResetOn(from: Socket, to: Socket, passed?: () => void): void {
   from.once('error', () => {
+    // What was sent before the reset may name its reason.
+    to.uncork();
     to.resetAndDestroy();
     passed?.();
   });

@@ -265,8 +265,8 @@ export class Connection implements Flushable {
   }
 
   /**
-   * New connections take turns, so that those which are already at work need not wait for all of them. These wait only
-   * while connections are accepted. The pause limits what waits; the order does not depend on it, because Node may resume a
+   * New connections take turns, so that established ones need not wait for all of them. Established ones wait only while
+   * connections are accepted. The pause limits what waits; the order does not depend on it, because Node may resume a
    * socket by itself.
    */
   #readInTurn(bytes: Buffer): void {
