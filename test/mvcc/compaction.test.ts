@@ -6,6 +6,7 @@ import { seededRandom } from '../../src/base/random.js';
 import { CompactedError, MvccStore } from '../../src/mvcc/index.js';
 import { encodeMainRevision } from '../../src/mvcc/revision-key.js';
 import { Bucket } from '../../src/storage/backend/index.js';
+import { ManualClock } from '../support/manual-clock.js';
 import { turns, until } from '../support/wait.js';
 import { transact } from './history.js';
 import { MemoryStore } from './memory-store.js';
@@ -84,6 +85,28 @@ test('a compaction removes many slices for each flush while clients keep the buf
   for (let count = 0; count < 200; count++) put(store, 'a', '1');
   assert.equal(await store.compact(store.revision), 'finished');
   assert.deepEqual(records.removedPerFlush, [4, 64, 64, 64]);
+});
+
+test('a compaction makes up for pauses that end late, with up to eight slices in a turn', async () => {
+  const clock = new ManualClock();
+  clock.setImmediate = setImmediate;
+  const records = new MemoryStore();
+  const pace = { compactionBatchLimit: 1, compactionSleepIntervalMs: 10 };
+  const store = await openStore(records, pace, { clock });
+  for (let count = 0; count < 50; count++) put(store, 'a', '1');
+  void store.compact(store.revision);
+  await until(() => keptRevisions(records).length === 49);
+  const removed: number[] = [];
+  for (const turnMs of [10, 30, 1000, 10]) {
+    await turns();
+    const before = keptRevisions(records).length;
+    clock.holdUp(turnMs);
+    clock.advance(0);
+    await turns();
+    removed.push(before - keptRevisions(records).length);
+  }
+  assert.deepEqual(removed, [1, 3, 8, 1]);
+  await store.close();
 });
 
 test('a compaction keeps the empty record of a restore with --bump-revision, as etcd does', async () => {

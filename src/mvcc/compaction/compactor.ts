@@ -23,6 +23,8 @@ import { SweepPacer } from './sweep-pacer.js';
  * themselves, removals may add as much after each flush. One slice for each flush was 1,000 records a second.
  */
 const BUFFER_SHARE = 1 / 4;
+/** A slice takes about a millisecond, and those without a pause between them share a turn. */
+const MAX_SKIPPED_PAUSES = 7;
 
 export interface CompactorOptions {
   batchLimit: number;
@@ -90,6 +92,8 @@ export class Compactor {
   private hasLeftovers = false;
   /** The share of the store's buffer that removals may still take before they wait for a flush. */
   private allowedShare = 0;
+  /** How much longer than intended the last pause took, less the pauses that were skipped for that. */
+  private overdueMs = 0;
   /** Step 2 is under way. */
   isTrimming = false;
   /** Counters for metrics. */
@@ -351,8 +355,23 @@ export class Compactor {
       await store.whenWritten?.();
       this.allowedShare = BUFFER_SHARE;
     }
-    await (pauseMs > 0 ? this.rest(pauseMs) : nextTurn(clock));
+    await (pauseMs > 0 ? this.pause(pauseMs) : nextTurn(clock));
     this.checkStopped();
+  }
+
+  /** On a busy member a pause ends late, and then counts for the next ones. Otherwise each long turn would get one slice. */
+  private async pause(pauseMs: number): Promise<void> {
+    if (this.overdueMs >= pauseMs) {
+      this.overdueMs -= pauseMs;
+      return;
+    }
+    const { clock } = this.dependencies;
+    const dueMs = clock.nowMs() + pauseMs;
+    await this.rest(pauseMs);
+    this.overdueMs = Math.min(
+      clock.nowMs() - dueMs,
+      MAX_SKIPPED_PAUSES * this.options.sleepIntervalMs,
+    );
   }
 
   /**
