@@ -21,6 +21,7 @@ export class TurnQueue {
   readonly #waiting: (() => void)[] = [];
   readonly #urgent: (() => void)[] = [];
   readonly #perTurn: number;
+  readonly #minActionMs: number;
   #doneInTurn = 0;
   #isScheduled = false;
   #wasUrgent = false;
@@ -29,9 +30,11 @@ export class TurnQueue {
 
   /**
    * With `perTurn`, so many short actions share a turn, and more if turns are long: a fixed number would fall behind
-   * whenever the process is busy. They must not throw then.
+   * whenever the process is busy. They must not throw then. An action whose work goes on after it has returned counts
+   * as at least `minActionMs`. Otherwise that work would pass for other work, and each turn would be longer than the last.
    */
-  constructor({ clock, fairShare }: TurnQueueDependencies, perTurn = 1) {
+  constructor({ clock, fairShare }: TurnQueueDependencies, perTurn = 1, minActionMs = 0) {
+    this.#minActionMs = minActionMs;
     this.#perTurn = perTurn;
     this.#clock = clock;
     this.#fairShare = fairShare;
@@ -78,9 +81,11 @@ export class TurnQueue {
     // The next turn also resets the count of a shared one.
     const left = this.#waiting.length + this.#urgent.length;
     if (left > 0 || (this.#perTurn > 1 && actions.length > 0)) this.#schedule();
-    for (; actions.length > 0; actions = queue.splice(0, this.#perTurn)) {
+    for (let count = 0; actions.length > 0; actions = queue.splice(0, this.#perTurn)) {
       for (const action of actions) action();
-      if (this.#perTurn === 1 || this.#clock.nowMs() - startMs >= shareMs) break;
+      if (this.#perTurn === 1) break;
+      count += actions.length;
+      if (Math.max(this.#clock.nowMs() - startMs, count * this.#minActionMs) >= shareMs) break;
     }
     this.#waitsSinceMs = this.#clock.nowMs();
     this.#fairShare?.count(this.#waitsSinceMs - startMs);

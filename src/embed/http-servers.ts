@@ -34,6 +34,8 @@ export const MAX_PLAIN_HTTP2_STREAMS = 100;
 
 /** Some milliseconds of work. One turn for the requests of thousands of clients would outlast the election timeout. */
 const REQUESTS_PER_TURN = knob('http-servers.REQUESTS_PER_TURN', 32, [1]);
+/** A handler returns before it has read the body, so the queue cannot time it. This is twice what a small read takes. */
+const REQUEST_MS = 0.15;
 
 /** Probes and the like, whose answers come within seconds. */
 const BRIEF_PATH = /^(?:\/proxy)?\/(?:health|livez|readyz|metrics|version|findings)(?:[/?]|$)/;
@@ -52,7 +54,7 @@ export interface HttpService {
 
 /** Lets the requests of a server take turns, in the order of their arrival. */
 class RequestQueue {
-  readonly #turns = new TurnQueue({ clock: systemClock }, REQUESTS_PER_TURN.value);
+  readonly #turns = new TurnQueue({ clock: systemClock }, REQUESTS_PER_TURN.value, REQUEST_MS);
 
   /** `handler` is not called for a client that has gone meanwhile: it would never learn of that. */
   pace(handler: RequestListener): RequestListener {

@@ -82,3 +82,22 @@ test('the time of its own actions does not lengthen the next turn of a queue', (
   clock.runImmediates();
   assert.equal(done.join(''), 'abcd|ef|gh|');
 });
+
+test('turns get short again although the actions do their work after they have returned', () => {
+  const clock = new ManualClock();
+  const queue = new TurnQueue({ clock }, 2, 1);
+  const counts: number[] = [];
+  let count = 0;
+  for (let added = 0; added < 40; added++) queue.add(() => count++);
+  const endTurn = (): void => {
+    if (count === 0) return;
+    counts.push(count);
+    clock.holdUp(count / 2);
+    count = 0;
+    clock.setImmediate(endTurn);
+  };
+  clock.setImmediate(endTurn);
+  clock.holdUp(16);
+  clock.runImmediates();
+  assert.deepEqual(counts, [16, 8, 4, 2, 2, 2, 2, 2, 2]);
+});
