@@ -45,6 +45,14 @@ function youngSpace(): { space_size: number; space_used_size: number } {
   return space ?? { space_size: 0, space_used_size: 0 };
 }
 
+/**
+ * When many requests have waited together, V8 concludes that their objects live long, and allocates later ones in the old
+ * generation. With 500 clients of the JSON gateway, each request then took 1.5 times the CPU time.
+ */
+export function allocateAllYoung(userFlags: string): void {
+  if (!userFlags.includes('pretenuring')) setFlagsFromString('--no-allocation-site-pretenuring');
+}
+
 /** V8's heap, steered by flags that V8 reads whenever it decides. The user's own flags win. */
 export class Heap {
   #collectedBytes = 0;
