@@ -1,7 +1,14 @@
 import { knob } from './knob.js';
 
-/** How long other work may wait at a time. That is enough to accept about a hundred connections. */
-const MAX_HOLD_MS = knob('accept-hold.MAX_HOLD_MS', 10, [0]);
+/** How long other work may wait at a time. That is enough for about a hundred connections, or seven with TLS. */
+const HOLD_MS = knob('accept-hold.HOLD_MS', 10, [0]);
+/** After a long turn, a hold may last this many times as long as that turn, so that handshakes keep their share. */
+const HOLD_PER_TURN = 3;
+/** Raft's messages wait too, so a hold stays below the usual heartbeat interval of 100 ms. */
+const MAX_HOLD_MS = knob('accept-hold.MAX_HOLD_MS', 60, [0]);
+
+const holdMsAfter = (turnMs: number): number =>
+  Math.max(HOLD_MS.value, Math.min(HOLD_PER_TURN * turnMs, MAX_HOLD_MS.value));
 
 export interface AcceptHoldDependencies {
   readonly nowMs: () => number;
@@ -12,12 +19,13 @@ export interface AcceptHoldDependencies {
 /**
  * Node.js accepts one connection in each turn of the event loop, so a busy process would accept a few dozen a second.
  * After a new connection, work that can wait is therefore held back, and the next turns do little but accept. The hold
- * ends with the first turn that brings no connection, or after {@link MAX_HOLD_MS}; then all that has waited runs.
+ * ends with the first turn that brings no connection, or when its time is up; then all that has waited runs.
  */
 export class AcceptHold {
   readonly #dependencies: AcceptHoldDependencies;
   #held: (() => void)[] | undefined;
   #hasAccepted = false;
+  #startMs = 0;
   #endMs: number | undefined;
   #count = 0;
   #hasTooFew = false;
@@ -43,6 +51,7 @@ export class AcceptHold {
     this.#hasTooFew = ++this.#count < minCount;
     if (this.#held !== undefined) return;
     this.#held = [];
+    this.#startMs = this.#dependencies.nowMs();
     this.#endMs = undefined;
     this.#dependencies.setImmediate(this.#turnEnds);
   }
@@ -50,7 +59,7 @@ export class AcceptHold {
   readonly #turnEnds = (): void => {
     const { nowMs, setImmediate } = this.#dependencies;
     // The first turn does not count: it has run the work that waited for the last hold.
-    this.#endMs ??= nowMs() + MAX_HOLD_MS.value;
+    this.#endMs ??= nowMs() + holdMsAfter(nowMs() - this.#startMs);
     if (this.#hasAccepted && (this.#hasTooFew || nowMs() < this.#endMs)) {
       this.#hasAccepted = false;
       setImmediate(this.#turnEnds);

@@ -96,3 +96,15 @@ test('each hold accepts the minimum that its listener asks for, however long the
   }
   assert.equal(loop.done.join(''), '.|.....|.....|');
 });
+
+test('a hold lasts three times as long as the turn before it, up to 60 ms', () => {
+  const turnsHeldAfter = (workMs: number): number => {
+    const loop = new Loop();
+    loop.hold.setImmediate(() => (loop.nowMs += workMs - 1));
+    loop.turns('+');
+    loop.postpone('a');
+    loop.turns('+'.repeat(100));
+    return loop.done.indexOf('a') - 2;
+  };
+  assert.deepEqual([1, 10, 1000].map(turnsHeldAfter), [10, 30, 60]);
+});

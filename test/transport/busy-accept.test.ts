@@ -114,7 +114,7 @@ function keepAsking(socket: Socket, request: Buffer | string): void {
 
 /** On a slow machine a hold would end by time, and the counts would depend on that. */
 const holdWithoutTimeLimit = (t: TestContext): void =>
-  t.after(useLimits({ 'accept-hold.MAX_HOLD_MS': Number.POSITIVE_INFINITY }));
+  t.after(useLimits({ 'accept-hold.HOLD_MS': Number.POSITIVE_INFINITY }));
 
 async function assertCrowdGoesFirst(t: TestContext, { port, counts }: Scene): Promise<void> {
   holdWithoutTimeLimit(t);
