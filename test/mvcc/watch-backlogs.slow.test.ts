@@ -55,8 +55,10 @@ class Reader implements WatchSink {
 class CountingStore extends MemoryStore {
   scannedRecords = 0;
   openScans = 0;
+  scans = 0;
 
   override async *scan(...request: Parameters<MemoryStore['scan']>) {
+    this.scans++;
     this.openScans++;
     try {
       for await (const batch of super.scan(...request)) {
@@ -81,10 +83,12 @@ function fill(store: MvccStore, count: number, keyOf: (at: number) => string, va
 /** A store whose revisions of 100 KB each are only on disk. */
 async function openLongHistory(revisions: number) {
   const records = new CountingStore();
-  const store = await openStore(records, { cacheSizeBytes: 0 });
+  const clock = new ManualClock();
+  const store = await openStore(records, { cacheSizeBytes: 0 }, { clock });
   for (let count = 0; count < revisions; count++) put(store, 'pod/a', 'v'.repeat(100_000));
   records.scannedRecords = 0;
-  return { records, store };
+  records.scans = 0;
+  return { records, store, clock };
 }
 
 /** Lets the clients read in every fifth turn. */
@@ -146,6 +150,17 @@ describe('For a client that reads slowly', () => {
     await readUntil(() => near.eventCount === 100, far, near);
     assert.ok(far.eventCount < 300, 'the one ahead does not wait for the other');
     assert.ok(records.scannedRecords <= 3 * (100 + far.eventCount), `${records.scannedRecords}`);
+    await store.close();
+  });
+
+  it('a scan, which keeps tables on disk, is replaced after some seconds', async () => {
+    const { records, store, clock } = await openLongHistory(100);
+    const reader = new Reader(store, [prefix('pod', { startRevision: 2 })]);
+    await readUntil(() => reader.eventCount >= 30, reader);
+    const { scans } = records;
+    clock.advance(3000);
+    await readUntil(() => reader.eventCount === 100, reader);
+    assert.ok(records.scans > scans);
     await store.close();
   });
 

@@ -14,6 +14,8 @@ const MAX_KEPT_BYTES = knob('stored-changes.MAX_KEPT_BYTES', 4 << 20, [0, 1000])
 const RECORD_OVERHEAD_BYTES = 200;
 /** An open scan keeps LevelDB from deleting files, so one that nobody uses is closed after this time. */
 const MAX_IDLE_MS = knob('stored-changes.MAX_IDLE_MS', 250, [1]);
+/** For the same reason no pass takes over an older one: a slow client could keep it for hours. */
+const MAX_AGE_MS = knob('stored-changes.MAX_AGE_MS', 2000, [1, 50]);
 
 type Batch = readonly (readonly [key: Buffer, record: Buffer])[];
 
@@ -84,6 +86,7 @@ class OpenScan {
   readonly end: number;
   readonly #scan: AsyncIterator<Batch>;
   readonly #clock: Clock;
+  readonly #openedAtMs: number;
   readonly #kept: { readonly batch: Batch; readonly sizeBytes: number }[] = [];
   #keptBytes = 0;
   /** From this revision on, all that has been read is kept. */
@@ -101,12 +104,14 @@ class OpenScan {
     this.#last = revisions.first - 1;
     this.#scan = scan[Symbol.asyncIterator]();
     this.#clock = clock;
+    this.#openedAtMs = clock.nowMs();
   }
 
   /** Whether {@link from} can begin at this revision. */
   has(revision: number): boolean {
     const isInReach = revision >= this.#first && revision <= this.#last + 1;
-    return isInReach && revision < this.end && !this.isClosed;
+    const isYoung = this.#clock.nowMs() - this.#openedAtMs < MAX_AGE_MS.value;
+    return isInReach && revision < this.end && isYoung && !this.isClosed;
   }
 
   async *from(revision: number): AsyncGenerator<Batch> {
