@@ -789,6 +789,37 @@ describe('Lease requests on a follower', () => {
     assert.equal(renewals.at(-1)?.outcome, '60');
   });
 
+  it('of one stream take turns with those of others', async (t) => {
+    t.after(useLimits({ 'request-window.MAX_CONNECTIONS': 16 }));
+    const follower = createMember();
+    const { leases, state } = follower;
+    state.leaderUrls = [URL];
+    state.answer = etcdThat(async () => 60);
+    await leases.requests.renew(1n);
+    const deliver = holdResponses(follower);
+    const [busy, other] = [{ isGone: false }, { isGone: false }];
+    for (const id of idsUpTo(1000)) watch(leases.requests.renew(id, busy));
+    const renewal = watch(leases.requests.renew(5000n, other));
+    await deliver();
+    await deliver();
+    assert.equal(renewal.outcome, '60');
+  });
+
+  it('learn that a lease does not exist while its repeats keep coming', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    const first = watch(follower.leases.requests.renew(7n));
+    const repeat = watch(follower.leases.requests.renew(7n));
+    for (let roundTrip = 0; roundTrip < 2; roundTrip++) await deliver();
+    assert.deepEqual([first.outcome, repeat.outcome], ['0', '0']);
+    assert.deepEqual(
+      follower.state.sent.map(({ path }) => path),
+      [BATCH_PATH, '/leases'],
+    );
+  });
+
   it('cost a leader that refuses connections a few attempts, however many they are', async () => {
     const { clock, leases, state } = createMember();
     state.leaderUrls = [URL];

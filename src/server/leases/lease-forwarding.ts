@@ -8,6 +8,7 @@ import type { Caller, Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import { CallerQueues } from './caller-queues.js';
 import { LeaderLink, type LeaseAnswer, type LeaseQuestion, type Outcome } from './leader-link.js';
 import { BATCH_ITEM_BYTES } from './renewal-batch.js';
 import { RequestWindow } from './request-window.js';
@@ -46,6 +47,8 @@ interface Waiter {
 interface Request extends LeaseQuestion {
   readonly key: bigint | string;
   waiters: Waiter[];
+  /** Which queue it was put in last. */
+  isAlone: boolean;
 }
 
 /**
@@ -55,7 +58,7 @@ interface Request extends LeaseQuestion {
  *    the leader may have renewed the lease before they arrived, and their clients count the TTL from then.
  * 2. Renewals go in batches, as many at a time as are needed.
  * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
- *    renewals if the leader takes no batches.
+ *    renewals if the leader takes no batches. Their callers take turns.
  * 4. A request that has failed pauses, and then begins again. After a change of leader, all begin again.
  */
 export class LeaseForwarding {
@@ -65,7 +68,7 @@ export class LeaseForwarding {
   /** Those in the two queues, by key. */
   readonly #unsent = new Map<Request['key'], Request>();
   readonly #forBatches = new Fifo<Request>();
-  readonly #alone = new Fifo<Request>();
+  readonly #alone = new CallerQueues<Request>();
   /** Each pauses until this time, or until its lease is gone. */
   readonly #paused = new Map<Request, number>();
   readonly #checks: BusyInterval;
@@ -101,7 +104,13 @@ export class LeaseForwarding {
       if (this.#unsent.size >= MAX_QUEUED && !this.#unsent.has(key)) {
         throw new EtcdError('RequestTooManyRequests');
       }
-      this.#enqueue({ kind, id, key, waiters: [{ caller, deadlineMs, resolve, reject }] });
+      this.#enqueue({
+        kind,
+        id,
+        key,
+        waiters: [{ caller, deadlineMs, resolve, reject }],
+        isAlone: false,
+      });
       this.#checks.wake();
       this.#send();
     });
@@ -128,22 +137,39 @@ export class LeaseForwarding {
     return all;
   }
 
-  #enqueue(request: Request, isAlone = request.kind !== 'renewal'): void {
+  #enqueue(request: Request, mustGoAlone = request.kind !== 'renewal'): void {
+    request.isAlone = mustGoAlone || !this.#link.takesBatches;
     const same = this.#unsent.get(request.key);
     if (same !== undefined) {
-      for (const waiter of request.waiters) same.waiters.push(waiter);
+      if (same.isAlone || !request.isAlone) {
+        this.#merge(request, same);
+        return;
+      }
+      // The next batch would be told to ask alone again, for as long as repeats keep coming.
+      this.#merge(same, request);
+    }
+    const [first] = request.waiters;
+    if (first === undefined) {
       this.#requests.delete(request);
       return;
     }
     this.#requests.add(request);
     this.#unsent.set(request.key, request);
-    (isAlone || !this.#link.takesBatches ? this.#alone : this.#forBatches).push(request);
+    if (request.isAlone) this.#alone.push(first.caller, request);
+    else this.#forBatches.push(request);
+  }
+
+  #merge(from: Request, into: Request): void {
+    for (const waiter of from.waiters) into.waiters.push(waiter);
+    from.waiters = [];
+    this.#requests.delete(from);
+    if (this.#unsent.get(from.key) === from) this.#unsent.delete(from.key);
   }
 
   /** The next request that somebody still waits for. */
-  #take(queue: Fifo<Request>): Request | undefined {
+  #take(queue: Pick<Fifo<Request>, 'shift'>): Request | undefined {
     for (let request = queue.shift(); request !== undefined; request = queue.shift()) {
-      this.#unsent.delete(request.key);
+      if (this.#unsent.get(request.key) === request) this.#unsent.delete(request.key);
       if (request.waiters.length > 0) return request;
       this.#requests.delete(request);
     }
