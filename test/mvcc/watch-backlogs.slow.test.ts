@@ -6,6 +6,7 @@ import { Pass } from '../../src/mvcc/watch/pass.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import { turns, until } from '../support/wait.js';
 import { MemoryStore } from './memory-store.js';
+import { Recorder } from './recorder.js';
 import { finish, ManualClock, openStore, put, remove, watchRequest } from './support.js';
 
 /** A client whose stream is full after each response, until the test lets it read. */
@@ -112,6 +113,25 @@ describe('While writes go on', () => {
       await turns(1);
     }
     assert.deepEqual([reader.revision, reader.progressCount], [store.revision, 20]);
+    await store.close();
+  });
+
+  it('a burst beside very many watchers makes writers wait only once, and not for all its events', async () => {
+    const store = await openStore(new MemoryStore());
+    let sent = 0;
+    const sink = new Recorder();
+    sink.events = () => ++sent > 0;
+    const stream = store.openWatchStream(sink);
+    for (let count = 0; count < 30_000; count++) stream.create(watchRequest('a'));
+    let waits = 0;
+    for (let count = 0; count < 1000; count++) {
+      const transaction = store.begin();
+      transaction.put('a', Buffer.alloc(0), 0n);
+      transaction.commit();
+      await store.notifyWatchers()?.then(() => waits++);
+    }
+    assert.equal(waits, 1);
+    assert.ok(sent < 30_000 * 100, `${sent} events`);
     await store.close();
   });
 

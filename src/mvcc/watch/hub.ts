@@ -213,6 +213,7 @@ export class WatchHub implements StreamHub {
   private makeSynced(watcher: Watcher): void {
     this.leaveUnsynced(watcher);
     watcher.state = 'synced';
+    watcher.leadRevisions = undefined;
     this.synced.add(watcher);
     watcher.owner.answerProgressRequests();
   }

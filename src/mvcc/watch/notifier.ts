@@ -21,7 +21,11 @@ const MAX_REVISIONS_AT_WORK = knob('notifier.MAX_REVISIONS_AT_WORK', 16, [1, 2])
  * With this many changes to be sent, writers wait until all are. Otherwise writers that are faster than the watchers would
  * keep the queue full, and every event would be late.
  */
-const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 256, [1, 4]);
+const DRAIN_AT_CHANGES = knob('notifier.DRAIN_AT_CHANGES', 256, [1, 4]);
+/** They wait so for some tenths of a second at most. With tens of thousands of watchers of a key, calls would time out. */
+const MAX_DRAIN_TURNS = knob('notifier.MAX_DRAIN_TURNS', 48, [0, 3]);
+/** After that, they wait only while this many changes are to be sent. */
+const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 10_000, [1, 4]);
 
 /**
  * Limit of events collected for the watchers of one transaction. If thousands of watchers saw a deletion of
@@ -35,7 +39,10 @@ const MAX_GATHERED_BYTES = knob('notifier.MAX_GATHERED_BYTES', 64 << 20, [1, 100
 const MAX_FETCHES = knob('notifier.MAX_FETCHES', 2000, [1, 2]);
 
 relate('a turn notifies a watcher', () => WORK_PER_TURN.value * MAX_REVISIONS_AT_WORK.value >= 1);
-relate('writers go on when no change waits for watchers', () => MAX_WAITING_CHANGES.value >= 1);
+relate(
+  'writers go on when no change waits for watchers',
+  () => Math.min(DRAIN_AT_CHANGES.value, MAX_WAITING_CHANGES.value) >= 1,
+);
 
 export interface NotifierDependencies {
   readonly space: KeySpace;
@@ -76,6 +83,8 @@ export class Notifier {
   /** The revisions that are being sent or wait for it. */
   #waiting: RevisionChanges[] = [];
   #waitingChanges = 0;
+  /** For how many turns writers have waited since the queue was last empty. */
+  #drainTurns = 0;
   /** The revision that {@link notify} is sending at once. Sinks can see the hub meanwhile. */
   #immediateRevision: number | undefined;
   #workLeft = 0;
@@ -97,8 +106,13 @@ export class Notifier {
 
   /** A promise if so many changes are waiting that no more should be made until it resolves. */
   get backpressure(): Promise<void> | undefined {
-    if (this.#waitingChanges < MAX_WAITING_CHANGES.value) return undefined;
+    const limit = this.#isDraining ? DRAIN_AT_CHANGES : MAX_WAITING_CHANGES;
+    if (this.#waitingChanges < Math.min(limit.value, MAX_WAITING_CHANGES.value)) return undefined;
     return new Promise((resolve) => this.#backlogWaiters.push(resolve));
+  }
+
+  get #isDraining(): boolean {
+    return this.#drainTurns < MAX_DRAIN_TURNS.value;
   }
 
   notify(changes: RevisionChanges): void {
@@ -141,6 +155,7 @@ export class Notifier {
     this.#epoch++;
     this.#waiting = [];
     this.#waitingChanges = 0;
+    this.#drainTurns = 0;
     this.#release();
   }
 
@@ -160,11 +175,14 @@ export class Notifier {
     const { clock, drained } = this.#dependencies;
     const steps = this.#stepsOfQueue(begun);
     do {
+      if (this.#backlogWaiters.length > 0) this.#drainTurns++;
+      if (!this.#isDraining && this.#waitingChanges < MAX_WAITING_CHANGES.value) this.#release();
       await nextTurn(clock);
       if (this.#epoch !== epoch) return;
       const revisions = Math.min(this.#waiting.length, MAX_REVISIONS_AT_WORK.value);
       this.#workLeft = revisions * WORK_PER_TURN.value;
     } while (steps.next().done !== true);
+    this.#drainTurns = 0;
     this.#release();
     drained();
   }
