@@ -7,9 +7,6 @@ const HOLD_PER_TURN = 3;
 /** Raft's messages wait too, so a hold stays below the usual heartbeat interval of 100 ms. */
 const MAX_HOLD_MS = knob('accept-hold.MAX_HOLD_MS', 60, [0]);
 
-const holdMsAfter = (turnMs: number): number =>
-  Math.max(HOLD_MS.value, Math.min(HOLD_PER_TURN * turnMs, MAX_HOLD_MS.value));
-
 export interface AcceptHoldDependencies {
   readonly nowMs: () => number;
   /** Node's own. */
@@ -20,6 +17,9 @@ export interface AcceptHoldDependencies {
  * Node.js accepts one connection in each turn of the event loop, so a busy process would accept a few dozen a second.
  * After a new connection, work that can wait is therefore held back, and the next turns do little but accept. The hold
  * ends with the first turn that brings no connection, or when its time is up; then all that has waited runs.
+ *
+ * A call takes several turns, and each would wait for a whole hold if connections kept coming. So after a hold whose time
+ * was up, none begins for as long as it has lasted.
  */
 export class AcceptHold {
   readonly #dependencies: AcceptHoldDependencies;
@@ -27,6 +27,8 @@ export class AcceptHold {
   #hasAccepted = false;
   #startMs = 0;
   #endMs: number | undefined;
+  #nextStartMs = Number.NEGATIVE_INFINITY;
+  #heartbeatMs = Number.POSITIVE_INFINITY;
   #count = 0;
   #hasTooFew = false;
 
@@ -47,6 +49,7 @@ export class AcceptHold {
 
   /** Call it for each new connection. The time limit does not end a hold that has accepted fewer than `minCount`. */
   accepted(minCount = 1): void {
+    if (this.#dependencies.nowMs() < this.#nextStartMs) return;
     this.#hasAccepted = true;
     this.#hasTooFew = ++this.#count < minCount;
     if (this.#held !== undefined) return;
@@ -56,15 +59,29 @@ export class AcceptHold {
     this.#dependencies.setImmediate(this.#turnEnds);
   }
 
+  /** Call it for each member of the process, whose heartbeat interval may be shorter than the usual one. */
+  keepBelow(heartbeatMs: number): void {
+    this.#heartbeatMs = Math.min(this.#heartbeatMs, heartbeatMs);
+  }
+
+  #holdMsAfter(turnMs: number): number {
+    const holdMs = Math.max(HOLD_MS.value, Math.min(HOLD_PER_TURN * turnMs, MAX_HOLD_MS.value));
+    return Math.min(holdMs, this.#heartbeatMs);
+  }
+
   readonly #turnEnds = (): void => {
     const { nowMs, setImmediate } = this.#dependencies;
     // The first turn does not count: it has run the work that waited for the last hold.
-    this.#endMs ??= nowMs() + holdMsAfter(nowMs() - this.#startMs);
+    if (this.#endMs === undefined) {
+      this.#endMs = nowMs() + this.#holdMsAfter(nowMs() - this.#startMs);
+      this.#startMs = nowMs();
+    }
     if (this.#hasAccepted && (this.#hasTooFew || nowMs() < this.#endMs)) {
       this.#hasAccepted = false;
       setImmediate(this.#turnEnds);
       return;
     }
+    if (this.#hasAccepted) this.#nextStartMs = 2 * nowMs() - this.#startMs;
     const held = this.#held ?? [];
     this.#held = undefined;
     this.#count = 0;

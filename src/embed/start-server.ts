@@ -1,5 +1,5 @@
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
-import { type Clock, systemClock } from '../base/clock.js';
+import { acceptHold, type Clock, systemClock } from '../base/clock.js';
 import { withCause } from '../base/errors.js';
 import { eventFields } from '../base/log-events.js';
 import { type Logger, silentLogger } from '../base/logger.js';
@@ -122,6 +122,7 @@ export async function startMember(
   );
   const network = new HttpPeerNetwork(connector);
   // 2. Open the sockets. A taken address ends the start before the data is touched.
+  acceptHold.keepBelow(config.heartbeatIntervalMs);
   const { repairs, witness } = run;
   const activity = { text: 'it looks for the other members', waitsForMembers: false };
   const binding = {

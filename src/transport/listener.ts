@@ -91,8 +91,8 @@ export async function listen(
   const sort = sorter(options, dependencies);
   const log = new LimitedLog({ clock, logger });
   const server = createServer({ noDelay: true }, (socket) => {
-    acceptHold.accepted();
     if (limit !== undefined && !admit(socket, limit, log)) return;
+    acceptHold.accepted();
     probeWhenIdle(socket);
     if (isBackground) socket.unref();
     connections.add(socket);

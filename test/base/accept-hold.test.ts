@@ -61,7 +61,7 @@ test('callbacks keep their order from before a hold until after the next one', (
   assert.equal(loop.done.join(''), '.a..bc..d');
 });
 
-test('work goes on after each 10 ms of a flood of connections', () => {
+test('in a flood of connections, other work has as many turns as the holds', () => {
   const loop = new Loop();
   const work = (): void => {
     loop.done.push('|');
@@ -70,7 +70,8 @@ test('work goes on after each 10 ms of a flood of connections', () => {
   loop.hold.setImmediate(work);
   loop.turns('+'.repeat(45));
   const turnsBetween = loop.done.join('').split('|').slice(1, -1);
-  assert.deepEqual(turnsBetween, Array(4).fill('+'.repeat(11)));
+  const cycle = ['+'.repeat(11), ...Array(10).fill('+')];
+  assert.deepEqual(turnsBetween, [...cycle, ...cycle]);
 });
 
 test('work that takes longer than a hold does not use up the next one', () => {
@@ -89,22 +90,27 @@ test('each hold accepts the minimum that its listener asks for, however long the
     loop.hold.setImmediate(work);
   };
   loop.hold.setImmediate(work);
-  for (let turn = 0; turn < 11; turn++) {
+  for (let turn = 0; turn < 15; turn++) {
     loop.nowMs += 100;
     loop.hold.accepted(5);
     loop.turns('.');
   }
-  assert.equal(loop.done.join(''), '.|.....|.....|');
+  assert.equal(loop.done.join(''), '.|.....|.|.|.|.|.....');
 });
 
-test('a hold lasts three times as long as the turn before it, up to 60 ms', () => {
-  const turnsHeldAfter = (workMs: number): number => {
+test('a hold lasts three times as long as the turn before it, up to 60 ms and a heartbeat', () => {
+  const turnsHeldAfter = (workMs: number, heartbeatMs = 100): number => {
     const loop = new Loop();
+    loop.hold.keepBelow(heartbeatMs);
     loop.hold.setImmediate(() => (loop.nowMs += workMs - 1));
     loop.turns('+');
     loop.postpone('a');
     loop.turns('+'.repeat(100));
     return loop.done.indexOf('a') - 2;
   };
-  assert.deepEqual([1, 10, 1000].map(turnsHeldAfter), [10, 30, 60]);
+  assert.deepEqual(
+    [1, 10, 1000].map((workMs) => turnsHeldAfter(workMs)),
+    [10, 30, 60],
+  );
+  assert.equal(turnsHeldAfter(1000, 5), 5);
 });
