@@ -95,7 +95,7 @@ test('each hold accepts the minimum that its listener asks for, however long the
     loop.hold.accepted(5);
     loop.turns('.');
   }
-  assert.equal(loop.done.join(''), '.|.....|.|.|.|.|.....');
+  assert.equal(loop.done.join(''), '.|.....|.|.|.|.|.....|');
 });
 
 test('a hold lasts three times as long as the turn before it, up to 60 ms and a heartbeat', () => {
