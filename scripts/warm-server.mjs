@@ -58,6 +58,8 @@ for (let call = 0; call < CALLS; call++) {
   if (!isDone) process.exit(1);
 }
 // V8 takes the code only with the settings that it was made with; the server has changed these (src/daemon/memory/heap.ts).
-setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2');
+setFlagsFromString(
+  '--heap-growing-percent=0 --semi-space-growth-factor=2 --allocation-site-pretenuring',
+);
 keepCompiled('kvorum', script);
 process.exit();
