@@ -55,62 +55,51 @@ test('callbacks keep their order from before a hold until after the next one', (
   loop.postpone('b');
   loop.turns('..');
   loop.postpone('c');
+  loop.nowMs += 100;
   loop.hold.accepted();
   loop.postpone('d');
   loop.turns('...');
   assert.equal(loop.done.join(''), '.a..bc..d');
 });
 
-test('in a flood of connections, other work has as many turns as the holds', () => {
+/** What happens in a flood of connections, with turns that take so long. Each `|` is a step of other work. */
+function flood(turns: number, turnMs: number, { minCount = 1, heartbeatMs = 100 } = {}): string {
   const loop = new Loop();
+  loop.hold.keepBelow(heartbeatMs);
   const work = (): void => {
     loop.done.push('|');
     loop.hold.setImmediate(work);
   };
   loop.hold.setImmediate(work);
-  loop.turns('+'.repeat(45));
-  const turnsBetween = loop.done.join('').split('|').slice(1, -1);
-  const cycle = ['+'.repeat(11), ...Array(10).fill('+')];
-  assert.deepEqual(turnsBetween, [...cycle, ...cycle]);
+  for (let turn = 0; turn < turns; turn++) {
+    loop.hold.accepted(minCount);
+    loop.nowMs += turnMs - 1;
+    loop.turns('.');
+  }
+  return loop.done.join('');
+}
+
+test('in a flood of connections, holds of 60 ms take turns with other work', () => {
+  assert.equal(flood(21, 10), '.|.......|.|.|.|.......|.|.|.|');
 });
 
-test('work that takes longer than a hold does not use up the next one', () => {
+test('no hold follows the first while turns are short', () => {
+  assert.equal(flood(1000, 0.25), `.|${'.'.repeat(240)}${'.|'.repeat(759)}`);
+});
+
+test('a hold is no longer than the heartbeat interval', () => {
+  assert.equal(flood(4, 10, { heartbeatMs: 20 }), '.|...|');
+});
+
+test('each hold accepts the minimum that its listener asks for, however long the turns are', () => {
+  assert.equal(flood(12, 100, { minCount: 5 }), '.|.....|.|.....|');
+});
+
+test('a long first turn does not use up the hold', () => {
   const loop = new Loop();
   loop.hold.setImmediate(() => (loop.nowMs += 100));
   loop.hold.accepted();
   loop.postpone('a');
   loop.turns('+++++..');
   assert.equal(loop.done.join(''), '+++++..a');
-});
-
-test('each hold accepts the minimum that its listener asks for, however long the turns are', () => {
-  const loop = new Loop();
-  const work = (): void => {
-    loop.done.push('|');
-    loop.hold.setImmediate(work);
-  };
-  loop.hold.setImmediate(work);
-  for (let turn = 0; turn < 15; turn++) {
-    loop.nowMs += 100;
-    loop.hold.accepted(5);
-    loop.turns('.');
-  }
-  assert.equal(loop.done.join(''), '.|.....|.|.|.|.|.....|');
-});
-
-test('a hold lasts three times as long as the turn before it, up to 60 ms and a heartbeat', () => {
-  const turnsHeldAfter = (workMs: number, heartbeatMs = 100): number => {
-    const loop = new Loop();
-    loop.hold.keepBelow(heartbeatMs);
-    loop.hold.setImmediate(() => (loop.nowMs += workMs - 1));
-    loop.turns('+');
-    loop.postpone('a');
-    loop.turns('+'.repeat(100));
-    return loop.done.indexOf('a') - 2;
-  };
-  assert.deepEqual(
-    [1, 10, 1000].map((workMs) => turnsHeldAfter(workMs)),
-    [10, 30, 60],
-  );
-  assert.equal(turnsHeldAfter(1000, 5), 5);
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { acceptHold, systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
@@ -14,6 +14,10 @@ import { listen } from '../../src/transport/listener.js';
 import { useLimits } from '../support/limits.js';
 import { turns, until } from '../support/wait.js';
 import { block, frame, message, REQUEST } from './http2/raw-client.js';
+
+/** With rests, a crowd would come in the one after the busy client's own connection, and a flood would meet few holds. */
+const HOLDS = { 'accept-hold.REST_MS': 0, 'accept-hold.MAX_HOLD_MS': 10 };
+beforeEach(() => void useLimits(HOLDS));
 
 /** Fewer than the 128 that some systems let wait. */
 const CROWD = 100;
@@ -114,7 +118,7 @@ function keepAsking(socket: Socket, request: Buffer | string): void {
 
 /** On a slow machine a hold would end by time, and the counts would depend on that. */
 const holdWithoutTimeLimit = (t: TestContext): void =>
-  t.after(useLimits({ 'accept-hold.HOLD_MS': Number.POSITIVE_INFINITY }));
+  t.after(useLimits({ ...HOLDS, 'accept-hold.MAX_HOLD_MS': Number.POSITIVE_INFINITY }));
 
 async function assertCrowdGoesFirst(t: TestContext, { port, counts }: Scene): Promise<void> {
   holdWithoutTimeLimit(t);
