@@ -52,8 +52,7 @@ export function startElection(core: RaftCore, campaign: Campaign): void {
   } else if (core.log.unappliedConfChange(core.log.committed) !== undefined) {
     core.logger.warn('no election: a configuration change is not applied yet', { id });
   } else {
-    core.logger.info('starting an election', { id, term: core.term, campaign });
-    logAsEtcd(core, `is starting a new election at term ${core.term}`);
+    logAsEtcd(core, `is starting a new election at term ${core.term}`, { campaign });
     runCampaign(core, campaign);
   }
 }
@@ -125,13 +124,6 @@ export function handleVoteResponse(core: RaftCore, response: Message): void {
   if (response.type !== expected) return;
   core.tracker.recordVote(response.from, !response.reject);
   const { granted, rejected, result } = core.tracker.tallyVotes();
-  core.logger.info('received vote', {
-    id: formatNodeId(core.id),
-    from: formatNodeId(response.from),
-    granted,
-    rejected,
-    isPreElection,
-  });
   const name = messageName(response.type);
   const answer = response.reject ? `${name} rejection` : name;
   logAsEtcd(core, `received ${answer} from ${formatNodeId(response.from)} at term ${core.term}`);
@@ -154,14 +146,6 @@ export function handleVoteResponse(core: RaftCore, response: Message): void {
 
 function logVote(core: RaftCore, request: Message, isGranted: boolean): void {
   const [candidate, ownVote] = [request.from, core.vote].map(formatNodeId);
-  core.logger.info(isGranted ? 'cast vote' : 'rejected vote', {
-    id: formatNodeId(core.id),
-    candidate,
-    isPreVote: request.type === MessageType.preVote,
-    term: request.term,
-    ownTerm: core.term,
-    ownVote,
-  });
   const { term, index } = core.log.lastEntryId();
   const name = messageName(request.type);
   const own = `[logterm: ${term}, index: ${index}, vote: ${ownVote}]`;

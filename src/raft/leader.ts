@@ -76,7 +76,6 @@ export function stepLeader(core: RaftCore, message: Message): void {
 
 function checkQuorum(core: RaftCore): void {
   if (!core.tracker.quorumActive() && !countsOnWitness(core)) {
-    core.logger.warn('stepped down: quorum is not active', { id: formatNodeId(core.id) });
     core.logger.warn(
       `${formatNodeId(core.id)} stepped down to follower since quorum is not active`,
     );

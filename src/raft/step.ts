@@ -76,12 +76,6 @@ function takeHigherTerm(core: RaftCore, message: Message): boolean {
   // A pre-vote request never changes the term, and a granted response contains the requested term.
   if (type === MessageType.preVote) return true;
   if (type === MessageType.preVoteResponse && !message.reject) return true;
-  core.logger.info('received a message with higher term', {
-    from: formatNodeId(message.from),
-    type,
-    term: message.term,
-    ownTerm: core.term,
-  });
   const sender = `${formatNodeId(message.from)} [term: ${message.term}]`;
   logAsEtcd(
     core,

@@ -18,7 +18,6 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['ignored snapshot', 'a snapshot brings nothing new'],
   ['replace the unstable entries', 'entries are replaced before they are durable'],
   ['found conflict', 'entries of a former leader are replaced'],
-  ['stepped down: quorum is not active', 'a leader steps down without a quorum'],
   ['the disk hangs: a write to the WAL does not finish', 'a member notices that its disk hangs'],
   [
     'transferring the leadership, because the disk hangs',
@@ -54,6 +53,7 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
 
 const FORWARDED = 'a leader changes while others have passed requests on';
 const WHILE_COMPACTING = 'a snapshot is installed while a compaction runs';
+const LACKS_QUORUM = 'a leader steps down without a quorum';
 const GUEST_LEADS = 'a guest leads';
 
 /** Counts rare situations: one that a long run never reaches needs a scenario. */
@@ -117,7 +117,8 @@ export class Situations {
       const revision = machine.server?.store.compactedRevision ?? 0;
       const isCompacting = revision > 0 && revision !== this.#compacted.get(machine);
       if (isCompacting) this.#count(WHILE_COMPACTING, 1);
-    } else if (message.includes('became leader at term')) {
+    } else if (message.endsWith('since quorum is not active')) this.#count(LACKS_QUORUM, 1);
+    else if (message.includes('became leader at term')) {
       if (machine.name === 'guest') this.#count(GUEST_LEADS, 1);
       const others = machines().filter((other) => other !== machine);
       if (others.some(({ server }) => (server?.raft.proposals.waitingCount ?? 0) > 0)) {

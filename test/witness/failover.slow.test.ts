@@ -107,7 +107,7 @@ test('a member runs alone and is lost too', async (t) => {
     await untilState(monitored, 'behind', /--force-new-cluster/);
     assert.equal(await metricOf(monitored, 'kvorum_witness_state{state="behind"}'), 1);
     const sinceTold = (): string => follower.output.split('gone on alone').at(-1) ?? '';
-    await waitUntil('another campaign', () => sinceTold().includes('starting an election'));
+    await waitUntil('another campaign', () => sinceTold().includes('starting a new election'));
     assert.equal(await metricOf(monitored, 'etcd_server_has_leader'), 0);
     await follower.kill();
     await starting;
