@@ -34,6 +34,7 @@ import {
 import { reachableIndex, resumeAppends } from './replication.js';
 import { type BasicStatus, basicStatus, type Status, status } from './status.js';
 import { step, tick } from './step.js';
+import { ProgressState } from './tracker/progress.js';
 import { becomeFollower } from './transitions.js';
 import {
   type ConfState,
@@ -58,6 +59,28 @@ export interface BootstrapPeer {
   /** The context of the entry that adds it. */
   readonly context: Uint8Array;
 }
+
+/** What may be asked of a node at any time, without any effect on it. */
+export type RaftView = Pick<
+  RawNode,
+  | 'id'
+  | 'isLeader'
+  | 'leader'
+  | 'term'
+  | 'proposalTerm'
+  | 'lastIndex'
+  | 'committedIndex'
+  | 'knownCommitIndex'
+  | 'visibleIndex'
+  | 'reportedIndex'
+  | 'entries'
+  | 'matchIndex'
+  | 'isReplicating'
+  | 'isMissingOnFollower'
+  | 'isAlone'
+  | 'leadsAlone'
+  | 'hasStandIn'
+>;
 
 /** Message types from other members to which the rules for terms do not apply. */
 const TERMLESS_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
@@ -453,9 +476,33 @@ export class RawNode {
     return this.#core.log.lastIndex();
   }
 
-  /** The highest index that the application has applied. */
-  get appliedIndex(): number {
+  /** The highest index that the owner has reported as applied. It may have applied more, ahead of its disk. */
+  get reportedIndex(): number {
     return this.#core.log.applied;
+  }
+
+  /** On the leader, the index up to which a member has its log; undefined elsewhere, or if that is no member. */
+  matchIndex(id: NodeId): number | undefined {
+    return this.isLeader ? this.#core.tracker.get(id)?.match : undefined;
+  }
+
+  /**
+   * Whether a member receives this leader's new entries as they come. It does not while it needs a snapshot, or while it
+   * is not known what it has.
+   */
+  isReplicating(id: NodeId): boolean {
+    return this.isLeader && this.#core.tracker.get(id)?.state === ProgressState.replicate;
+  }
+
+  /** Whether this member leads, and another one has not acknowledged the entry. */
+  isMissingOnFollower(index: number): boolean {
+    return this.isLeader && this.#core.tracker.ordered.some(({ match }) => match < index);
+  }
+
+  /** Whether this member is the whole configuration, and needs nobody to elect it. */
+  get isAlone(): boolean {
+    const { tracker, id } = this.#core;
+    return tracker.isOnlyVoter(id) && tracker.ordered.length === 1;
   }
 
   /** For simulations: sets the number of ticks until the next election, until the role or term changes. */

@@ -19,10 +19,7 @@ export interface BacklogDependencies {
   readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedShare'>;
   readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
   readonly service: Pick<ServiceState, 'set' | 'hasCaughtUp'>;
-  readonly driver: Pick<
-    RaftDriver,
-    'isLeader' | 'knownCommitIndex' | 'lastIndex' | 'reportedIndex' | 'aheadShare'
-  >;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'node' | 'lastIndex' | 'aheadShare'>;
 }
 
 /** Counts the ticks for which an entry is waited for. When it is reached, the newest one takes its place. */
@@ -71,7 +68,8 @@ export class Backlog {
   tick(isWriteSlow: boolean): void {
     const { driver, backend, metrics, service } = this.#dependencies;
     const { tickMs, electionTicks, timeoutMs } = this.#options;
-    const { knownCommitIndex, lastIndex, reportedIndex } = driver;
+    const { lastIndex } = driver;
+    const { knownCommitIndex, reportedIndex } = driver.node;
     const appliedIndex = backend.consistentIndex;
     const share = Math.max(driver.aheadShare, backend.unflushedShare);
     const isNearlyFull = this.#fillsSoon(share, knownCommitIndex);

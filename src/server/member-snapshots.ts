@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
-import type { ConfState, Snapshot } from '../raft/index.js';
+import type { ConfState, RaftView, Snapshot } from '../raft/index.js';
 import type { MemberData } from './member-data.js';
 import type { ServerOptions } from './options.js';
 import { DiskLog } from './replication/disk-log.js';
@@ -15,10 +15,8 @@ export interface MemberSnapshotsDependencies {
   /** For a store that is being received, which needs its timers until it is closed. */
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Pick<
-    RaftDriver,
-    'awaitsSnapshot' | 'isMissingOnFollower' | 'reportedIndex' | 'resumeAppends'
-  >;
+  readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'resumeAppends'>;
+  readonly node: Pick<RaftView, 'isMissingOnFollower' | 'reportedIndex'>;
   readonly room: { readonly walAllowanceBytes: number; refusedBytes: number };
   readonly owner: SnapshotsOwner;
 }
@@ -44,7 +42,7 @@ export class MemberSnapshots {
   #clusterVersion: string | undefined;
 
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
-    const { scope, clock, driver, room, owner } = dependencies;
+    const { scope, clock, driver, node, room, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
     const { log, state, snapshotter, staging, snapDirectory, disk, etcdRollback } = data;
     const { backend, cluster } = state;
@@ -84,9 +82,9 @@ export class MemberSnapshots {
           clusterVersion: cluster.version,
         }),
         failed: (error) => owner.failed(error),
-        reportedIndex: () => driver.reportedIndex,
+        reportedIndex: () => node.reportedIndex,
         // A backup fetches its entries only from time to time.
-        isAwaited: (index) => Boolean(options.backupUrl) || driver.isMissingOnFollower(index),
+        isAwaited: (index) => Boolean(options.backupUrl) || node.isMissingOnFollower(index),
         lowestHeldIndex: () => this.holds.lowest,
         neededIndex: () => owner.neededIndex,
         allowedBytes: () => room.walAllowanceBytes,

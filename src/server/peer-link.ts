@@ -105,7 +105,7 @@ export class PeerLink {
     });
     this.#outgoing = new OutgoingSnapshots({
       scope,
-      driver,
+      node: driver.node,
       transport: this.#transport,
       backend: dependencies.backend,
       holds: dependencies.holds,

@@ -147,6 +147,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       scope,
       logger,
       driver,
+      node,
       room,
       owner: this,
     });
@@ -161,7 +162,15 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     );
     this.proposals = this.#createProposals(writes);
     const { peers, logHolds: holds } = this;
-    const parts = { ...dependencies, ...data, ...state, ...log, logger: this.#logger, driver };
+    const parts = {
+      ...dependencies,
+      ...data,
+      ...state,
+      ...log,
+      logger: this.#logger,
+      driver,
+      node,
+    };
     this.reads = new LinearizableReads(
       { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
       { scope, ids, driver, backend, store, metrics },
@@ -251,6 +260,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         ids,
         scope: this.#dependencies.scope,
         driver,
+        node: driver.node,
         backend: state.backend,
         timeouts,
         writes,
@@ -419,7 +429,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   quorum(): ReturnType<SpaceOwner['quorum']> {
     const { log, state } = this.#data;
-    const { isLeader, leadsAlone } = this.driver;
+    const { isLeader, leadsAlone } = this.driver.node;
     const otherRole = state.cluster.isLearner(log.memberId) ? 'learner' : 'follower';
     const others = leadsAlone ? [] : this.#peerRooms.all;
     return {

@@ -197,7 +197,17 @@ export class KvorumServer {
     const requests = new OwnRequests({ proposals, auth: state.auth, logger });
     // Each service declares which of these it needs.
     const tools = { scope, clock: scope, random, logger, metrics, disk, etcdRollback, wal };
-    const raft = { driver, peers, ids, proposals, reads, timeouts, queries, requests };
+    const raft = {
+      driver,
+      node: driver.node,
+      peers,
+      ids,
+      proposals,
+      reads,
+      timeouts,
+      queries,
+      requests,
+    };
     const core = { ...state, ...tools, ...raft };
     logStart(memberId, options, { ...state, logger: this.logger });
     this.donor = new StateDonor(memberId, { ...core, logger: logger.child('server/repair') });
@@ -305,7 +315,7 @@ export class KvorumServer {
       applied: () => {
         this.leases.applied();
         if (this.alarms.areRaised) this.spaceAlarm.update();
-        this.membershipChanges.advanced(this.raft.driver.reportedIndex);
+        this.membershipChanges.advanced(this.raft.driver.node.reportedIndex);
       },
       confChangeDecided: (index, outcome) => this.#confChangeDecided(index, outcome),
       installed: () => {
@@ -432,7 +442,7 @@ export class KvorumServer {
 
   /** How many log entries another member is behind; undefined unless this member is the leader. */
   lagOf(memberId: bigint): number | undefined {
-    const match = this.raft.driver.matchIndex(memberId);
+    const match = this.raft.driver.node.matchIndex(memberId);
     return match === undefined ? undefined : Math.max(0, this.committedIndex - match);
   }
 
@@ -440,7 +450,7 @@ export class KvorumServer {
   get followers(): bigint[] | undefined {
     if (!this.isLeader) return undefined;
     const ids = this.cluster.members().map(({ id }) => id);
-    return ids.filter((id) => (this.raft.driver.matchIndex(id) ?? 0) > 0);
+    return ids.filter((id) => (this.raft.driver.node.matchIndex(id) ?? 0) > 0);
   }
 
   /**

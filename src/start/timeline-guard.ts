@@ -32,7 +32,7 @@ export interface TimelineGuardDependencies {
   readonly known: PeerTimelines;
   readonly hold: Pick<CampaignHold, 'lacked'>;
   readonly stops: Pick<StopReasons, 'checkCall'>;
-  readonly driver: Pick<RaftDriver, 'isAlone' | 'leader' | 'term'>;
+  readonly driver: Pick<RaftDriver, 'node' | 'leader' | 'term'>;
   readonly peers: Pick<PeerLink, 'deliver' | 'isConnected'>;
 }
 
@@ -233,7 +233,7 @@ export class TimelineGuard implements MessageGuard {
     if (from === log.memberId || state.cluster.isRemoved(from)) return 'pass';
     const peer = this.known.of(from);
     peer.heardMs = scope.nowMs();
-    if (state.cluster.memberCount <= 1 && driver.isAlone) {
+    if (state.cluster.memberCount <= 1 && driver.node.isAlone) {
       stops.checkCall(peer, FROM_LEADERS.has(type));
       return 'drop';
     }

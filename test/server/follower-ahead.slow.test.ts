@@ -192,7 +192,7 @@ for (const other of ['hangs too', 'is down']) {
       .catch(() => {});
     await cluster.run(50);
     const { raft, leases, committedIndex } = serverOf(leader);
-    assert.ok(raft.driver.visibleIndex > committedIndex);
+    assert.ok(raft.driver.node.visibleIndex > committedIndex);
     for (const machine of cluster.machines.filter(({ isAlive }) => isAlive)) {
       const { count } = await cluster.settle(at(machine).call(range, { key }, { timeoutMs: 200 }));
       assert.equal(count, 0);

@@ -105,7 +105,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
       clock: clock.scope,
       scope: clock.scope,
       lessor,
-      driver: {
+      node: {
         get isLeader() {
           return state.isLeader;
         },
@@ -121,7 +121,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
               data,
             }))
             .filter(({ index }) => index >= first && index <= last),
-        get loggedIndex() {
+        get lastIndex() {
           return state.appliedIndex + state.logged.length;
         },
         get committedIndex() {
@@ -518,7 +518,7 @@ describe('A leader that was held up', () => {
     };
     const leadership = new LeadershipCheck(
       { electionTimeoutMs: 1000 },
-      { clock, driver: { isLeader: true }, reads },
+      { clock, node: { isLeader: true }, reads },
     );
     assert.equal(leadership.isConfirmed, false);
     const confirmed = watch(leadership.confirm());

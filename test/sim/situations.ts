@@ -59,7 +59,10 @@ const GUEST_LEADS = 'a guest leads';
 /** Counts rare situations: one that a long run never reaches needs a scenario. */
 export class Situations {
   readonly counts = new Map<string, number>(
-    [...BY_MESSAGE.values(), FORWARDED, WHILE_COMPACTING, GUEST_LEADS].map((name) => [name, 0]),
+    [...BY_MESSAGE.values(), FORWARDED, WHILE_COMPACTING, LACKS_QUORUM, GUEST_LEADS].map((name) => [
+      name,
+      0,
+    ]),
   );
   readonly coverage = new Coverage();
   /** The last compaction that each machine has finished. */

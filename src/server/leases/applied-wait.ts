@@ -1,14 +1,14 @@
 import type { Scope } from '../../base/scope.js';
+import type { RaftView } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 
 /** Limit of waiting calls; further ones fail with a timeout at once. */
 const MAX_WAITING = 100_000;
 
 export interface AppliedWaitDependencies {
   readonly scope: Scope;
-  readonly driver: Pick<RaftDriver, 'visibleIndex' | 'committedIndex'>;
+  readonly node: Pick<RaftView, 'visibleIndex' | 'committedIndex'>;
   readonly reads: Pick<LinearizableReads, 'wait'>;
   readonly backend: Pick<Backend, 'consistentIndex' | 'isEntryOpen'>;
 }
@@ -33,8 +33,8 @@ export class AppliedWait {
 
   /** Whether there is nothing to wait for. */
   get isCaughtUp(): boolean {
-    const { backend, driver } = this.#dependencies;
-    return backend.consistentIndex >= driver.visibleIndex;
+    const { backend, node } = this.#dependencies;
+    return backend.consistentIndex >= node.visibleIndex;
   }
 
   /**
@@ -42,13 +42,13 @@ export class AppliedWait {
    * so a caller that `readsKeys` is told of success only while no entry is open. It must read them within that call.
    */
   wait(timeoutMs: number, readsKeys: boolean, done: (isApplied: boolean) => void): void {
-    const { scope, driver, reads, backend } = this.#dependencies;
+    const { scope, node, reads, backend } = this.#dependencies;
     if (this.isCaughtUp || this.#waiting.size >= MAX_WAITING || scope.isClosed) {
       done(this.isCaughtUp);
       return;
     }
     const waiter: Waiter = {
-      index: driver.visibleIndex,
+      index: node.visibleIndex,
       finish: (isApplied) => {
         if (isApplied && readsKeys && backend.isEntryOpen) {
           // The end of that entry comes here again.
@@ -61,7 +61,7 @@ export class AppliedWait {
     };
     const cancel = scope.setTimeout(() => waiter.finish(false), timeoutMs);
     this.#waiting.add(waiter);
-    if (waiter.index <= driver.committedIndex) return;
+    if (waiter.index <= node.committedIndex) return;
     // What is only announced may never be committed. A read finds out whether a follower has it.
     reads.wait((error) => waiter.finish(error === null));
   }

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.js';
+import type { RaftView } from '../../raft/index.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 
 export interface LeadershipCheckDependencies {
   readonly clock: Clock;
-  readonly driver: Pick<RaftDriver, 'isLeader'>;
+  readonly node: Pick<RaftView, 'isLeader'>;
   readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm'>;
 }
 
@@ -30,8 +30,8 @@ export class LeadershipCheck {
 
   /** Whether this member is the leader, according to a recent confirmation by a quorum. */
   get isConfirmed(): boolean {
-    const { clock, driver, reads } = this.#dependencies;
-    if (!driver.isLeader) return false;
+    const { clock, node, reads } = this.#dependencies;
+    if (!node.isLeader) return false;
     const ageMs = clock.nowMs() - reads.confirmedAtMs;
     // Request the next confirmation early, so that a leader with many renewals never has to wait for it.
     if (ageMs >= this.#electionTimeoutMs / 2) void this.#ask();
@@ -40,7 +40,7 @@ export class LeadershipCheck {
 
   /** Whether this member is the leader; asks the other members if necessary. */
   async confirm(): Promise<boolean> {
-    while (this.#dependencies.driver.isLeader) {
+    while (this.#dependencies.node.isLeader) {
       if (this.isConfirmed) return true;
       // If the process was paused before it received the response, ask once more.
       if (!(await this.#ask())) return false;
@@ -59,9 +59,9 @@ export class LeadershipCheck {
 
   /** Whether this member is the leader at some moment after the call. Always asks the other members. */
   async confirmNow(): Promise<boolean> {
-    const { driver, reads } = this.#dependencies;
+    const { node, reads } = this.#dependencies;
     const error = await new Promise<Error | null>((resolve) => reads.confirm(resolve));
-    return error === null && driver.isLeader;
+    return error === null && node.isLeader;
   }
 
   /** Resolves to whether a quorum has answered. Only one request runs at a time. */

@@ -7,7 +7,7 @@ import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
+import type { RaftView } from '../../raft/index.js';
 import { CallerQueues } from './caller-queues.js';
 import { LeaderLink, type LeaseAnswer, type LeaseQuestion, type Outcome } from './leader-link.js';
 import { BATCH_ITEM_BYTES } from './renewal-batch.js';
@@ -31,7 +31,7 @@ const EXPIRED_WAIT_MS = knob('lease-forwarding.EXPIRED_WAIT_MS', 1000, [0, 50]);
 export interface LeaseForwardingDependencies {
   readonly scope: Scope;
   readonly lessor: Pick<Lessor, 'get' | 'isPrimary'>;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader'>;
+  readonly node: Pick<RaftView, 'isLeader' | 'leader'>;
   readonly cluster: Pick<Cluster, 'member'>;
   readonly queries: Pick<ClusterQueries, 'exchange'>;
 }
@@ -178,8 +178,8 @@ export class LeaseForwarding {
 
   /** Undefined if no other member is known to lead. */
   get #leaderUrls(): readonly string[] | undefined {
-    const { driver, cluster } = this.#dependencies;
-    return driver.isLeader ? undefined : cluster.member(driver.leader)?.peerUrls;
+    const { node, cluster } = this.#dependencies;
+    return node.isLeader ? undefined : cluster.member(node.leader)?.peerUrls;
   }
 
   #send(): void {
@@ -254,13 +254,13 @@ export class LeaseForwarding {
 
   /** Returns whether somebody still waits. */
   #check(): boolean {
-    const { scope, driver, lessor } = this.#dependencies;
+    const { scope, node, lessor } = this.#dependencies;
     const nowMs = scope.nowMs();
     if (!this.#dismissCallers(nowMs)) {
       this.#takeAll();
       return false;
     }
-    if (driver.isLeader && lessor.isPrimary) {
+    if (node.isLeader && lessor.isPrimary) {
       for (const { waiters } of this.#takeAll()) {
         for (const { resolve } of waiters) resolve(undefined);
       }
@@ -279,7 +279,7 @@ export class LeaseForwarding {
   #dismissCallers(nowMs: number): boolean {
     const isOver = ({ caller, deadlineMs }: Waiter): boolean =>
       caller.isGone || deadlineMs <= nowMs;
-    const lacksLeader = !this.#dependencies.driver.isLeader && this.#leaderUrls === undefined;
+    const lacksLeader = !this.#dependencies.node.isLeader && this.#leaderUrls === undefined;
     // Callers share the errors, whose stack traces cost more than a renewal.
     let canceled: Error | undefined;
     let late: Error | undefined;

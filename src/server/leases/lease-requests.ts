@@ -1,7 +1,7 @@
 import { EtcdError } from '../../base/errors.js';
 import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
+import type { RaftView } from '../../raft/index.js';
 import type { LeaseAnswer, LeaseQuestion } from './leader-link.js';
 import type { LeadershipCheck } from './leadership-check.js';
 import type { LeaseForwarding } from './lease-forwarding.js';
@@ -22,7 +22,7 @@ export interface LeaseRequestsDependencies {
   readonly lessor: Pick<Lessor, 'isPrimary'>;
   readonly primary: PrimaryLeases;
   readonly forwarding: LeaseForwarding;
-  readonly driver: Pick<RaftDriver, 'isLeader'>;
+  readonly node: Pick<RaftView, 'isLeader'>;
   readonly leadership: Pick<LeadershipCheck, 'confirm'>;
 }
 
@@ -52,9 +52,9 @@ export class LeaseRequests {
    * @throws EtcdError NoLeader, Timeout, TimeoutWaitAppliedIndex, Stopped; NotPrimaryError
    */
   async renew(id: bigint, caller: Caller = PERMANENT_CALLER): Promise<number> {
-    const { driver, leadership, primary } = this.#dependencies;
+    const { node, leadership, primary } = this.#dependencies;
     // This leader cannot reach the others, so the client should use another member.
-    if (driver.isLeader && !(await leadership.confirm()) && driver.isLeader) {
+    if (node.isLeader && !(await leadership.confirm()) && node.isLeader) {
       throw new NotPrimaryError();
     }
     return await this.#ask({ kind: 'renewal', id }, caller, {
@@ -72,8 +72,8 @@ export class LeaseRequests {
     withKeys: boolean,
     caller: Caller = PERMANENT_CALLER,
   ): Promise<LeaseTime | undefined> {
-    const { driver, primary } = this.#dependencies;
-    if (driver.isLeader) return await primary.timeToLive(id, withKeys).catch(throwForClient);
+    const { node, primary } = this.#dependencies;
+    if (node.isLeader) return await primary.timeToLive(id, withKeys).catch(throwForClient);
     return await this.#ask({ kind: withKeys ? 'timeAndKeys' : 'time', id }, caller, {
       here: () => primary.timeToLive(id, withKeys),
       from: ({ lease }) => lease,
@@ -82,8 +82,8 @@ export class LeaseRequests {
 
   /** Whether {@link timeToLiveNow} can answer without waiting. */
   get canAnswerNow(): boolean {
-    const { driver, primary } = this.#dependencies;
-    return driver.isLeader && primary.isCaughtUp;
+    const { node, primary } = this.#dependencies;
+    return node.isLeader && primary.isCaughtUp;
   }
 
   /** Like {@link timeToLive}, but synchronous. Call it only while {@link canAnswerNow} is true. */
@@ -101,11 +101,11 @@ export class LeaseRequests {
     caller: Caller,
     result: { readonly here: () => Promise<T>; readonly from: (answer: LeaseAnswer) => T },
   ): Promise<T> {
-    const { scope, driver, lessor, forwarding } = this.#dependencies;
+    const { scope, node, lessor, forwarding } = this.#dependencies;
     const deadlineMs = scope.nowMs() + this.#timeoutMs;
     for (;;) {
       try {
-        if (driver.isLeader && lessor.isPrimary) return await result.here();
+        if (node.isLeader && lessor.isPrimary) return await result.here();
       } catch (error) {
         if (!(error instanceof NotPrimaryError)) throw error;
       }

@@ -4,10 +4,10 @@ import type { Scope } from '../../base/scope.js';
 import type { Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
+import type { RaftView } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 import { AppliedWait } from './applied-wait.js';
 import { LeadershipCheck } from './leadership-check.js';
 import { LeaseCheckpoints } from './lease-checkpoints.js';
@@ -30,9 +30,9 @@ export interface MemberLeasesDependencies {
   readonly clock: Clock;
   readonly scope: Scope;
   readonly lessor: Lessor;
-  readonly driver: Pick<
-    RaftDriver,
-    'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'loggedIndex' | 'entries'
+  readonly node: Pick<
+    RaftView,
+    'isLeader' | 'leader' | 'term' | 'committedIndex' | 'visibleIndex' | 'lastIndex' | 'entries'
   >;
   readonly backend: Pick<Backend, 'consistentIndex' | 'isEntryOpen'>;
   readonly cluster: Pick<Cluster, 'member'>;

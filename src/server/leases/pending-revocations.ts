@@ -2,12 +2,12 @@ import type { Lease } from '../../lease/index.js';
 import { LeaseGrantRequest, LeaseRevokeRequest } from '../../proto/generated/etcdserverpb.js';
 import { decodeInternalRequest, RequestKind } from '../../proto/internal-request.js';
 import { WireError } from '../../proto/wire.js';
+import type { RaftView } from '../../raft/index.js';
 import { EntryType } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 
 export interface PendingRevocationsDependencies {
-  readonly driver: Pick<RaftDriver, 'term' | 'visibleIndex' | 'loggedIndex' | 'entries'>;
+  readonly node: Pick<RaftView, 'term' | 'visibleIndex' | 'lastIndex' | 'entries'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
 }
@@ -33,8 +33,8 @@ export class PendingRevocations {
    * did, each renewal in a busy cluster would take up to a round trip.
    */
   has(id: bigint): boolean {
-    const { driver, backend } = this.#dependencies;
-    const { visibleIndex } = driver;
+    const { node, backend } = this.#dependencies;
+    const { visibleIndex } = node;
     if (backend.consistentIndex >= visibleIndex) return false;
     this.#searchUpTo(visibleIndex);
     return this.#revocations.has(id);
@@ -45,8 +45,8 @@ export class PendingRevocations {
    * the new lease then. It is true for one grant only, or requests that are refused could keep a lease for ever.
    */
   mayBeReplaced(lease: Lease): boolean {
-    const { driver, backend } = this.#dependencies;
-    this.#searchUpTo(driver.loggedIndex);
+    const { node, backend } = this.#dependencies;
+    this.#searchUpTo(node.lastIndex);
     const index = this.#awaitedGrants.get(lease) ?? this.#grants.get(lease.id);
     if (index === undefined) return false;
     this.#awaitedGrants.set(lease, index);
@@ -54,10 +54,10 @@ export class PendingRevocations {
   }
 
   #searchUpTo(last: number): void {
-    const { driver, backend } = this.#dependencies;
-    if (driver.term !== this.#term) {
+    const { node, backend } = this.#dependencies;
+    if (node.term !== this.#term) {
       // Another leader may have replaced the entries.
-      this.#term = driver.term;
+      this.#term = node.term;
       this.#searchedIndex = 0;
       this.#revocations.clear();
       this.#grants.clear();
@@ -67,7 +67,7 @@ export class PendingRevocations {
     forgetUpTo(this.#revocations, appliedIndex);
     forgetUpTo(this.#grants, appliedIndex);
     const first = Math.max(appliedIndex, this.#searchedIndex) + 1;
-    for (const { type, index, data } of driver.entries(first, last)) {
+    for (const { type, index, data } of node.entries(first, last)) {
       this.#searchedIndex = index;
       const change = type === EntryType.normal ? leaseChangeIn(data) : undefined;
       if (change === undefined || (change.isGrant && !this.#revocations.has(change.id))) continue;

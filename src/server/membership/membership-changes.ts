@@ -10,6 +10,7 @@ import {
   memberId,
   parseMemberUrls,
 } from '../../membership/index.js';
+import type { RaftView } from '../../raft/index.js';
 import { isLocalTarget } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { MemberMetrics } from '../metrics.js';
@@ -52,10 +53,8 @@ export interface MembershipChangeDependencies extends ConfChangeProposalDependen
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
-  readonly driver: Pick<
-    RaftDriver,
-    'isLeader' | 'matchIndex' | 'isReplicating' | 'committedIndex' | 'proposeConfChange'
-  >;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex' | 'proposeConfChange'>;
+  readonly node: Pick<RaftView, 'matchIndex' | 'isReplicating'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   /** Asks the leader to promote a learner. */
@@ -280,16 +279,16 @@ export class MembershipChanges {
   }
 
   #checkReadiness(id: bigint): void {
-    const { driver, logger, peers } = this.#dependencies;
+    const { driver, node, logger, peers } = this.#dependencies;
     if (!driver.isLeader) throw new EtcdError('NotLeader');
-    const match = driver.matchIndex(id);
+    const match = node.matchIndex(id);
     if (match === undefined) throw new EtcdError('MemberNotFound');
-    const ownMatch = driver.matchIndex(this.#options.localId) ?? 0;
+    const ownMatch = node.matchIndex(this.#options.localId) ?? 0;
     // A learner that has died since it caught up would count toward the quorum at once.
     const isReachable = id === this.#options.localId || peers.activeSinceMs(id) !== undefined;
     // Its log may be long enough, but end where the leader's is truncated. Then it needs a snapshot, which takes minutes
     // if the store is large, and the new quorum might have to wait for it.
-    const isReplicating = driver.isReplicating(id);
+    const isReplicating = node.isReplicating(id);
     if (isReachable && isReplicating && match >= ownMatch * READY_SHARE) return;
     logger.error('rejecting promote learner: learner is not ready', {
       'member-id': formatId(id),

@@ -56,7 +56,7 @@ export interface ApplyDriver {
 
 export interface ApplyQueueDependencies {
   readonly driver: ApplyDriver;
-  readonly node: Pick<RawNode, 'step' | 'committedIndex' | 'appliedIndex'>;
+  readonly node: Pick<RawNode, 'step' | 'committedIndex' | 'reportedIndex'>;
   /** While the backend is full, no entries are applied. */
   readonly backend: Pick<Backend, 'isFull' | 'whenNotFull'>;
   readonly durable: DurableLog;
@@ -95,7 +95,7 @@ export class ApplyQueue {
     this.#backend = backend;
     this.#durable = durable;
     this.#clock = clock;
-    this.#index = node.appliedIndex;
+    this.#index = node.reportedIndex;
   }
 
   /** The last entry that was given to the applier. */

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
-import { formatNodeId, type NodeId } from '../../raft/index.js';
+import { formatNodeId, type NodeId, type RaftView } from '../../raft/index.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 
@@ -41,16 +41,14 @@ export interface DiskMonitorDependencies {
   readonly driver: Pick<
     RaftDriver,
     | 'isLeader'
-    | 'hasStandIn'
     | 'committedIndex'
     | 'reachableIndex'
     | 'lastIndex'
-    | 'matchIndex'
     | 'proposeNothing'
     | 'transferLeader'
     | 'allowCampaigns'
     | 'stepDown'
-  >;
+  > & { readonly node: Pick<RaftView, 'hasStandIn' | 'matchIndex'> };
 }
 
 /**
@@ -147,9 +145,9 @@ export class DiskMonitor {
   #releaseLeadership(logHangs: boolean): void {
     const { driver, peers } = this.#dependencies;
     if (--this.#offers.ticksToNext > 0) return;
-    const durableIndex = driver.matchIndex(this.#options.memberId) ?? 0;
+    const durableIndex = driver.node.matchIndex(this.#options.memberId) ?? 0;
     const knownIndex = Math.max(durableIndex, this.#offers.committedIndex);
-    if (logHangs && driver.hasStandIn) this.#stepDown('the other member can go on alone');
+    if (logHangs && driver.node.hasStandIn) this.#stepDown('the other member can go on alone');
     else if (!logHangs || driver.committedIndex > knownIndex) this.#offerLeadership();
     else if (driver.reachableIndex((id) => peers.isSnapshotHeldUp(id)) > knownIndex)
       this.#giveWay();
@@ -161,7 +159,7 @@ export class DiskMonitor {
     const { count, lastIndex } = this.#givingWay;
     this.#givingWay = { count: count + 1, lastIndex: driver.lastIndex };
     // Newer entries may still be on their way.
-    const hasAll = (id: NodeId): boolean => (driver.matchIndex(id) ?? 0) >= lastIndex;
+    const hasAll = (id: NodeId): boolean => (driver.node.matchIndex(id) ?? 0) >= lastIndex;
     const mayTransfer = successorsOf(this.#options.memberId, cluster, driver).some(hasAll);
     if (count === 0) driver.proposeNothing();
     else if (count === 1 || mayTransfer) this.#offerLeadership();
@@ -197,9 +195,9 @@ export const diskHangs = (metrics: DiskMonitorDependencies['metrics']): boolean 
 export function successorsOf(
   leaderId: NodeId,
   cluster: Pick<Cluster, 'votingMembers'>,
-  driver: Pick<RaftDriver, 'matchIndex'>,
+  driver: { readonly node: Pick<RaftView, 'matchIndex'> },
 ): NodeId[] {
-  const matchOf = (id: NodeId): number => driver.matchIndex(id) ?? 0;
+  const matchOf = (id: NodeId): number => driver.node.matchIndex(id) ?? 0;
   const ids = cluster.votingMembers().map(({ id }) => id);
   return ids
     .filter((id) => id !== leaderId && matchOf(id) > 0)

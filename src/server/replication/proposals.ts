@@ -8,6 +8,7 @@ import {
   type Requester,
   RequestKind,
 } from '../../proto/internal-request.js';
+import type { RaftView } from '../../raft/index.js';
 import { ProposalDroppedError, RaftInvariantError } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { ApplyResult } from '../kv/results.js';
@@ -59,8 +60,9 @@ export interface ProposalDependencies {
   readonly scope: Scope;
   readonly driver: Pick<
     RaftDriver,
-    'propose' | 'proposalTerm' | 'term' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'
+    'propose' | 'term' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'
   >;
+  readonly node: Pick<RaftView, 'proposalTerm'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
@@ -227,7 +229,7 @@ export class Proposals {
   #propose(): void {
     this.#cancelCollecting?.();
     this.#cancelCollecting = undefined;
-    const { scope, driver } = this.#dependencies;
+    const { scope, node } = this.#dependencies;
     if (this.#haveWaited) this.#dropAbandoned();
     while (this.#gathered.length > 0 && !scope.isClosed && !this.#mayHaveLost) {
       const gathered = this.#gathered;
@@ -235,7 +237,7 @@ export class Proposals {
       // Remove the batch first, because Raft may call this method again.
       this.#gathered = gathered.slice(batch.length);
       try {
-        const term = driver.proposalTerm;
+        const term = node.proposalTerm;
         const requestAt = (at: number): PendingRequest => gathered[at] as PendingRequest;
         if (this.#proposeOrOffer(batch, (_, at) => this.#writeOf(requestAt(at)))) {
           for (let at = 0; at < batch.length; at++) requestAt(at).term = term;

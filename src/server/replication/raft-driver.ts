@@ -6,7 +6,6 @@ import {
   type AnyConfChange,
   APPEND_THREAD,
   APPLY_THREAD,
-  type Entry,
   EntryType,
   LocalMessageError,
   type MemoryStorage,
@@ -14,8 +13,8 @@ import {
   MessageType,
   type NodeId,
   PeerNotFoundError,
-  ProgressState,
   ProposalDroppedError,
+  type RaftView,
   type RawNode,
   type ReadState,
   type SoftState,
@@ -80,6 +79,8 @@ export interface RaftDriverDependencies {
  * for the disk.
  */
 export class RaftDriver implements AppendDriver, ApplyDriver {
+  /** Raft's state. Only the driver changes it, because it has to pass on Raft's output each time. */
+  readonly node: RaftView;
   readonly durable: DurableLog;
   readonly #options: RaftDriverOptions;
   readonly #node: RawNode;
@@ -102,6 +103,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   constructor(options: RaftDriverOptions, dependencies: RaftDriverDependencies) {
     const { node, storage, wal, backend, room, clock, logger } = dependencies;
     this.#options = options;
+    this.node = node;
     this.#node = node;
     this.#storage = storage;
     this.#clock = clock;
@@ -176,11 +178,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#node.committedIndex;
   }
 
-  /** See {@link RawNode.visibleIndex}. */
-  get visibleIndex(): number {
-    return this.#node.visibleIndex;
-  }
-
   /** See {@link RawNode.reachableIndex}. */
   reachableIndex(isSnapshotHeldUp: (id: NodeId) => boolean): number {
     return this.#node.reachableIndex(isSnapshotHeldUp);
@@ -188,20 +185,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   reportStarved(isStarved: boolean): void {
     this.#node.reportStarved(isStarved);
-  }
-
-  entries(first: number, last: number): readonly Entry[] {
-    return this.#node.entries(first, last);
-  }
-
-  /** The last entry that was reported to Raft as applied. It is durable too. */
-  get reportedIndex(): number {
-    return this.#node.appliedIndex;
-  }
-
-  /** See {@link RawNode.knownCommitIndex}. */
-  get knownCommitIndex(): number {
-    return this.#node.knownCommitIndex;
   }
 
   /** See {@link AppendGate.aheadShare}. */
@@ -221,11 +204,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#storage.lastIndex();
   }
 
-  /** See {@link RawNode.lastIndex}. */
-  get loggedIndex(): number {
-    return this.#node.lastIndex;
-  }
-
   get lastTerm(): number {
     return this.#storage.term(this.lastIndex) ?? 0;
   }
@@ -242,11 +220,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
-  /** See {@link RawNode.proposalTerm}. */
-  get proposalTerm(): number {
-    return this.#node.proposalTerm;
-  }
-
   /** Adds an entry without effect, if this member leads and takes proposals. */
   proposeNothing(): void {
     try {
@@ -258,7 +231,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   /** Whether this member leads others, and the last batch that it has proposed is not committed yet. */
   get isAppendInFlight(): boolean {
-    return this.isLeader && this.committedIndex < this.#proposedIndex && !this.isAlone;
+    return this.isLeader && this.committedIndex < this.#proposedIndex && !this.node.isAlone;
   }
 
   /** Proposes a change of the membership. Throws ProposalDroppedError if it is certainly not accepted. */
@@ -349,33 +322,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
-  /** The index up to which a member has the leader's log; undefined if Raft does not know the member. */
-  matchIndex(id: NodeId): number | undefined {
-    return this.#node.status().progress.get(id)?.match;
-  }
-
-  /** Whether this member leads, and another one has not acknowledged the entry. */
-  isMissingOnFollower(index: number): boolean {
-    if (!this.#node.isLeader) return false;
-    return [...this.#node.status().progress.values()].some(({ match }) => match < index);
-  }
-
-  /** Whether this member is the whole configuration, and needs nobody to elect it. */
-  get isAlone(): boolean {
-    const { id, configuration } = this.#node.status();
-    const { voters, learners } = configuration;
-    const others = [...voters.outgoing, ...learners];
-    return voters.incoming.length === 1 && voters.incoming[0] === id && others.length === 0;
-  }
-
-  /**
-   * Whether a member receives the leader's new entries as they come. It does not while it needs a snapshot, or while it
-   * is not known what it has.
-   */
-  isReplicating(id: NodeId): boolean {
-    return this.#node.status().progress.get(id)?.state === ProgressState.replicate;
-  }
-
   /** Gives up the leadership without a successor. */
   stepDown(): void {
     this.#node.stepDown();
@@ -407,15 +353,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   campaign(): void {
     this.#node.campaign();
     this.process();
-  }
-
-  /** Whether the other of two voters could go on without this one. */
-  get hasStandIn(): boolean {
-    return this.#node.hasStandIn;
-  }
-
-  get leadsAlone(): boolean {
-    return this.#node.leadsAlone;
   }
 
   useWitness(epoch: number): void {

@@ -10,10 +10,7 @@ const WRITES_PER_VOTE = 3;
 export interface StarvationDependencies {
   readonly wal: Pick<Wal, 'probe' | 'writingSinceMs'>;
   readonly room: { measuredFor(work: 'put'): number };
-  readonly driver: Pick<
-    RaftDriver,
-    'leader' | 'committedIndex' | 'knownCommitIndex' | 'reportStarved'
-  >;
+  readonly driver: Pick<RaftDriver, 'node' | 'reportStarved'>;
 }
 
 /**
@@ -37,7 +34,7 @@ export class Starvation {
 
   tick(diskHangs: boolean): void {
     const { wal, room, driver } = this.#dependencies;
-    const { committedIndex, knownCommitIndex, leader } = driver;
+    const { committedIndex, knownCommitIndex, leader } = driver.node;
     const waits = committedIndex === this.#committedIndex && committedIndex < knownCommitIndex;
     const couldStore = waits && leader !== NO_NODE && !diskHangs && room.measuredFor('put') > 0;
     this.#ticks++;

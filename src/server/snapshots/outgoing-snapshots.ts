@@ -3,9 +3,9 @@ import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, type Scope } from '../../base/scope.js';
 import type { RaftTransport } from '../../peer/index.js';
+import type { RaftView } from '../../raft/index.js';
 import { formatNodeId, type Message, type NodeId, type Snapshot } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
 import { FileSnapshot, type SentState } from './file-snapshot.js';
@@ -30,7 +30,7 @@ export interface OutgoingSnapshotDependencies {
   readonly holds: LogHolds;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, 'matchIndex'>;
+  readonly node: Pick<RaftView, 'matchIndex'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
   /** What a member that is short of room has free for a snapshot; infinite for all others. */
   readonly roomOf?: ((id: NodeId) => number) | undefined;
@@ -136,9 +136,9 @@ export class OutgoingSnapshots {
 
   /** Resolves when the other member has stored it. */
   async #send(message: Message): Promise<void> {
-    const { backend, holds, driver, formats } = this.#dependencies;
+    const { backend, holds, node, formats } = this.#dependencies;
     const wanted = message.snapshot?.metadata.index ?? 0;
-    const release = holds.hold(wanted, () => driver.matchIndex(message.to));
+    const release = holds.hold(wanted, () => node.matchIndex(message.to));
     let isStored = false;
     try {
       const { signal } = this.#dependencies.scope;

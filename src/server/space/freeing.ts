@@ -65,7 +65,7 @@ function freeWal(dependencies: FreeingDependencies): boolean {
 function offerSnapshots({ others, backend, driver, snapshots }: FreeingDependencies): void {
   for (const { id, state, standsStill, snapshotBytes = 0 } of driver.isLeader ? others.all : []) {
     if (state !== 'full' || !standsStill || backend.sizeBytes() >= snapshotBytes) continue;
-    snapshots.forgetEntry((driver.matchIndex(id) ?? 0) + 1);
+    snapshots.forgetEntry((driver.node.matchIndex(id) ?? 0) + 1);
     driver.reportUnreachable(id);
   }
 }

@@ -2,8 +2,8 @@ import type { Clock } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import type { Cluster, Member } from '../../membership/index.js';
 import type { ClusterQueries, RoomReport, RoomState } from '../../peer/index.js';
+import type { RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
-import type { RaftDriver } from '../replication/raft-driver.js';
 import type { LogHolds } from '../snapshots/index.js';
 
 const ASK_INTERVAL_MS = 250;
@@ -19,7 +19,7 @@ export interface PeerRoomsDependencies {
   readonly cluster: Pick<Cluster, 'members'>;
   readonly queries: Pick<ClusterQueries, 'room'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
-  readonly driver: Pick<RaftDriver, 'matchIndex' | 'reportedIndex'>;
+  readonly node: Pick<RaftView, 'matchIndex' | 'reportedIndex'>;
   readonly holds: Pick<LogHolds, 'lowest'>;
   readonly storage: { oldestIndex(): number };
 }
@@ -59,13 +59,13 @@ export class PeerRooms {
   }
 
   async #askOne({ id, peerUrls }: Member): Promise<void> {
-    const { queries, driver } = this.#dependencies;
+    const { queries, node } = this.#dependencies;
     const known = this.#knownOf(id);
     if (known.isAsked) return;
     known.isAsked = true;
     const answer = queries.room(peerUrls, this.wantsToBeAsked).then((report) => report ?? OF_ETCD);
     known.report = await answer.catch(() => undefined);
-    if (known.report) this.#note(known, known.report.appliedIndex ?? driver.matchIndex(id));
+    if (known.report) this.#note(known, known.report.appliedIndex ?? node.matchIndex(id));
     known.isAsked = false;
   }
 
@@ -104,8 +104,8 @@ export class PeerRooms {
   }
 
   #note(known: Known, index = Infinity): void {
-    const { clock, driver } = this.#dependencies;
-    if (index !== known.index || index >= driver.reportedIndex) known.movedMs = clock.nowMs();
+    const { clock, node } = this.#dependencies;
+    if (index !== known.index || index >= node.reportedIndex) known.movedMs = clock.nowMs();
     known.index = index;
   }
 }

@@ -15,7 +15,7 @@ const TOO_LARGE =
 export interface WaitingWritesDependencies {
   readonly clock: Clock;
   readonly room: DiskRoom;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'propose' | 'proposalTerm' | 'term'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'propose' | 'node' | 'term'>;
   readonly alarms: Pick<Alarms, 'isRaised'>;
 }
 
@@ -101,7 +101,7 @@ export class WaitingWrites implements WriteRoom {
     }
     if (batch.length === 0) return;
     try {
-      const term = driver.proposalTerm;
+      const term = driver.node.proposalTerm;
       driver.propose(batch.map(({ entry }) => entry));
       for (const { sent } of batch) sent?.(term);
     } catch (error) {

@@ -86,15 +86,17 @@ function createChanges(setting: Setting = {}) {
         get committedIndex() {
           return raft.committedIndex;
         },
+        proposeConfChange(change) {
+          if (!raft.hasLeader) throw new ProposalDroppedError('no-leader');
+          proposed.push(change as ConfChange);
+        },
+      },
+      node: {
         matchIndex(id) {
           if (cluster.member(id) === undefined) return undefined;
           return id === LOCAL ? 100 : raft.match;
         },
         isReplicating: () => raft.areReplicating,
-        proposeConfChange(change) {
-          if (!raft.hasLeader) throw new ProposalDroppedError('no-leader');
-          proposed.push(change as ConfChange);
-        },
       },
       backend: {
         get consistentIndex() {

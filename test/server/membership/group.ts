@@ -10,7 +10,6 @@ import {
   MemoryStorage,
   type Message,
   PeerNotFoundError,
-  ProgressState,
   ProposalDroppedError,
   RawNode,
 } from '../../../src/raft/index.js';
@@ -85,9 +84,6 @@ class GroupMember {
       get committedIndex() {
         return node.committedIndex;
       },
-      matchIndex: (peer: bigint) => node.status().progress.get(peer)?.match,
-      isReplicating: (peer: bigint) =>
-        node.status().progress.get(peer)?.state === ProgressState.replicate,
       proposeConfChange: (change: AnyConfChange) => node.proposeConfChange(change),
       transferLeader: (transferee: bigint) => node.transferLeader(transferee),
     };
@@ -114,12 +110,13 @@ class GroupMember {
         cluster,
         ids: { nextFull: () => (id << 32n) | this.#nextId++ },
         driver,
+        node,
         timeouts: { error: () => new EtcdError('Timeout') },
         wal: { sync: (done) => done(null) },
         peers,
         backend: {
           get consistentIndex() {
-            return node.appliedIndex;
+            return node.reportedIndex;
           },
         },
         leadership: this.leadership,
@@ -149,7 +146,7 @@ class GroupMember {
         this.isStopped ||= outcome.removedSelf;
       }
       this.node.advance();
-      this.changes.advanced(this.node.appliedIndex);
+      this.changes.advanced(this.node.reportedIndex);
     }
     return sent;
   }

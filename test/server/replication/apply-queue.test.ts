@@ -42,7 +42,7 @@ function createQueue(large: readonly number[] = []) {
       process() {},
       fail: (error) => note(String(error)),
     },
-    node: { step() {}, committedIndex: COMMITTED, appliedIndex: 0 },
+    node: { step() {}, committedIndex: COMMITTED, reportedIndex: 0 },
     backend: { isFull: false, whenNotFull: async () => {} },
     durable: new DurableLog(COMMITTED),
     clock: { ...systemClock, nowMs: () => scene.nowMs },

@@ -46,8 +46,11 @@ function createMember(others: readonly [number, number] = [5, 5]) {
         get isLeader() {
           return state.isLeader;
         },
-        get hasStandIn() {
-          return state.hasStandIn;
+        node: {
+          get hasStandIn() {
+            return state.hasStandIn;
+          },
+          matchIndex: (id) => state.matches[Number(id) - 1],
         },
         get committedIndex() {
           return state.committedIndex;
@@ -56,7 +59,6 @@ function createMember(others: readonly [number, number] = [5, 5]) {
         get lastIndex() {
           return state.lastIndex;
         },
-        matchIndex: (id) => state.matches[Number(id) - 1],
         proposeNothing() {
           if (state.isTransferring) throw new ProposalDroppedError('leader-transferring');
           note('propose');

@@ -48,11 +48,13 @@ function createProposals(
         get term() {
           return raft.term;
         },
-        get proposalTerm() {
-          return raft.isStamped ? raft.term : 0;
-        },
         get isAppendInFlight() {
           return options.isAppendInFlight?.() ?? false;
+        },
+      },
+      node: {
+        get proposalTerm() {
+          return raft.isStamped ? raft.term : 0;
         },
       },
       backend: { consistentIndex: 0 },

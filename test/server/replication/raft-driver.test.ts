@@ -209,7 +209,7 @@ test('a member that loads a snapshot acknowledges and votes, and applies entries
   await until(() => isSent(MessageType.appendResponse, 11));
   receive({ type: MessageType.vote, from: 3n, term: 2, index: 11, logTerm: 1 });
   await until(() => isSent(MessageType.voteResponse));
-  assert.equal(driver.reportedIndex, 1);
+  assert.equal(driver.node.reportedIndex, 1);
   assert.deepEqual(applied, []);
   load();
   await until(() => applied.length > 0);
@@ -293,7 +293,7 @@ test('a heartbeat, a vote and a snapshot get past the entries that wait', async 
   assert.equal(paused.size, 0);
   receive({ type: MessageType.snapshot, from: 3n, term: 2, snapshot: snapshotAt(30) });
   backend.make();
-  await until(() => driver.reportedIndex === 30);
+  await until(() => driver.node.reportedIndex === 30);
 });
 
 test('entries that wait do not bring back a lost leader', async (context) => {

@@ -57,7 +57,7 @@ async function createSender(test: TestContext) {
     scope: clock.scope,
     holds,
     formats: { takesFiles: async () => false },
-    driver: { matchIndex: () => member.matchIndex },
+    node: { matchIndex: () => member.matchIndex },
     logger: silentLogger,
     transport: {
       sendSnapshot: (snapshot) => void sent.push(snapshot),

@@ -1,9 +1,9 @@
 /** Bugs of who ends leases, and when. */
 import { Lessor } from '../../../src/lease/index.js';
+import { RawNode } from '../../../src/raft/index.js';
 import { LeadershipCheck } from '../../../src/server/leases/leadership-check.js';
 import { LeaseRequests } from '../../../src/server/leases/lease-requests.js';
 import { Proposals } from '../../../src/server/replication/proposals.js';
-import { RaftDriver } from '../../../src/server/replication/raft-driver.js';
 import { FOLLOWERS_AHEAD, HANDOVERS } from '../themes.js';
 import { all, getterOf, instead, type PlantedBug } from './plant.js';
 
@@ -59,8 +59,8 @@ export const LEASE_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: { ...HANDOVERS, faults: { 'it is to lead': 1 }, leaderPercent: 0 },
   },
   'a renewal overlooks a grant that a follower has committed': {
-    plant: instead(RaftDriver.prototype, 'visibleIndex', {
-      get: getterOf(RaftDriver.prototype, 'committedIndex'),
+    plant: instead(RawNode.prototype, 'visibleIndex', {
+      get: getterOf(RawNode.prototype, 'committedIndex'),
     }),
     bias: { ...FOLLOWERS_AHEAD, writers: 1, readers: ['leases'], leases: 10, longestTtlSeconds: 1 },
   },

@@ -4,9 +4,8 @@ import type { Random } from '../../../base/random.js';
 import type { Scope } from '../../../base/scope.js';
 import { type Cluster, formatId, type Member, newLineage } from '../../../membership/index.js';
 import type { ClusterQueries, WitnessReport } from '../../../peer/index.js';
-import type { NodeId } from '../../../raft/index.js';
+import type { NodeId, RaftView } from '../../../raft/index.js';
 import type { MembershipChanges } from '../../membership/index.js';
-import type { RaftDriver } from '../../replication/raft-driver.js';
 import type { Witness } from './witness.js';
 
 const CHECK_INTERVAL_MS = 1000;
@@ -16,7 +15,7 @@ export interface WitnessSwitchDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness' | 'votingMembers' | 'membersExcept'>;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex' | 'matchIndex' | 'isReplicating'>;
+  readonly node: Pick<RaftView, 'isLeader' | 'committedIndex' | 'matchIndex' | 'isReplicating'>;
   readonly queries: Pick<ClusterQueries, 'fact'>;
   readonly membership: Pick<MembershipChanges, 'setWitness'>;
   /** Undefined without `--witness-url`. */
@@ -66,9 +65,9 @@ export class WitnessSwitch {
   }
 
   async #check(): Promise<void> {
-    const { cluster, driver, membership, random, witness } = this.#dependencies;
-    if (witness === undefined && !(this.#isOn && driver.isLeader)) return;
-    const { committedIndex } = driver;
+    const { cluster, node, membership, random, witness } = this.#dependencies;
+    if (witness === undefined && !(this.#isOn && node.isLeader)) return;
+    const { committedIndex } = node;
     const { obstacle, partner } = await this.#survey();
     if (witness !== undefined) {
       witness.obstacle = obstacle;
@@ -85,9 +84,9 @@ export class WitnessSwitch {
 
   /** Whether this member leads, and the other voter has the log up to `index`. */
   #isOnBoth(index: number): boolean {
-    const { cluster, driver } = this.#dependencies;
+    const { cluster, node } = this.#dependencies;
     const has = ({ id }: Member): boolean =>
-      driver.isReplicating(id) && (driver.matchIndex(id) ?? 0) >= index;
+      node.isReplicating(id) && (node.matchIndex(id) ?? 0) >= index;
     return cluster.votingMembers().every(has);
   }
 

@@ -59,7 +59,7 @@ export interface WitnessDependencies extends Pick<RecordOwnerDependencies, 'peer
   readonly isPartnerFull: () => boolean;
   readonly driver: Pick<
     RaftDriver,
-    'isLeader' | 'leadsAlone' | 'needsWitness' | 'reportPartner' | 'witnessRead' | 'witnessWritten'
+    'node' | 'isLeader' | 'needsWitness' | 'reportPartner' | 'witnessRead' | 'witnessWritten'
   >;
 }
 
@@ -187,7 +187,7 @@ export class Witness {
   #ownVerdict(): Verdict {
     const { scope, driver } = this.#dependencies;
     const verdict = verdictOn(this.#finding, this.#options.localId);
-    if (driver.leadsAlone) {
+    if (driver.node.leadsAlone) {
       const problem = verdict.state === 'unusable' ? `; ${verdict.reason}` : '';
       return { ...ALONE, reason: ALONE.reason + problem };
     }
@@ -267,7 +267,7 @@ export class Witness {
       void this.#owner.store(this.#records, finding.record.lineage);
     // An old record may list the other member, so the one that runs alone writes its own again.
     const isUsable =
-      finding.kind === 'current' || (finding.kind === 'rolledBack' && driver.leadsAlone);
+      finding.kind === 'current' || (finding.kind === 'rolledBack' && driver.node.leadsAlone);
     if (!isUsable) return;
     const next = driver.witnessRead(finding.record);
     const sequence = (this.#newest ?? finding.record).sequence + 1;
