@@ -26,6 +26,8 @@ export class PeerStatus {
     receivedFailures: 0,
     disconnects: 0,
   };
+  /** Bytes that have arrived while a Raft message was still incomplete. */
+  partialBytes = 0;
   readonly #id: NodeId;
   readonly #clock: Clock;
   readonly #logger: Logger;

@@ -67,6 +67,10 @@ export class Peer {
     return this.#status.counters;
   }
 
+  get partialBytes(): number {
+    return this.#status.partialBytes;
+  }
+
   /** The smoothed round-trip time; undefined before the first successful probe. */
   get roundTripMs(): number | undefined {
     return this.#prober.roundTripMs;
@@ -133,6 +137,11 @@ export class Peer {
   /** The member has posted a message. */
   posted(): void {
     this.#status.posted();
+  }
+
+  /** A part of a posted message has arrived, and more will follow. */
+  postedPart(sizeBytes: number): void {
+    this.#status.partialBytes += sizeBytes;
   }
 
   /** Sends a snapshot; resolves when the transfer has ended, successful or not. */

@@ -88,13 +88,20 @@ export class RequestHandler {
     this.#context.handlers.introduced?.(call.from, call.timeline, call.peerUrls);
   }
 
+  #senderOf(request: IncomingMessage): Peer | undefined {
+    const from = parseId(headerText(request.headers, 'x-server-from'));
+    return from === undefined ? undefined : this.#directory.peer(from);
+  }
+
   async #takePost(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (refuseOtherMethods(request, response, 'POST')) return;
     this.#setClusterId(response);
     if (this.#refuseIncompatible(request, response)) return;
     let body: Buffer;
     try {
-      body = await readPosted(request, this.#context.settings.maxFrameBytes);
+      body = await readPosted(request, this.#context.settings.maxFrameBytes, (sizeBytes) =>
+        this.#senderOf(request)?.postedPart(sizeBytes),
+      );
     } catch (error) {
       this.#warn(request, 'failed to read Raft message', { error: errorText(error) });
       refuse(request, response, 400, 'error reading raft message');
@@ -212,9 +219,14 @@ export class RequestHandler {
 
 /**
  * The whole body of a POST request. A body that is too long is not read to its end, so the sender can still
- * receive the response.
+ * receive the response. `onPart` gets the size of each chunk that leaves the announced length incomplete.
  */
-function readPosted(request: IncomingMessage, maxBytes: number): Promise<Buffer> {
+function readPosted(
+  request: IncomingMessage,
+  maxBytes: number,
+  onPart: (sizeBytes: number) => void,
+): Promise<Buffer> {
+  const announcedBytes = Number(request.headers['content-length'] ?? 0);
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let sizeBytes = 0;
@@ -222,6 +234,7 @@ function readPosted(request: IncomingMessage, maxBytes: number): Promise<Buffer>
       sizeBytes += chunk.length;
       if (sizeBytes <= maxBytes) {
         chunks.push(chunk);
+        if (sizeBytes < announcedBytes) onPart(chunk.length);
         return;
       }
       request.off('data', onData);

@@ -147,6 +147,7 @@ export class StreamReader {
       this.#status.counters.receivedBytes += chunk.length;
       try {
         decoder.push(chunk, messages);
+        if (!decoder.isBetweenFrames) this.#status.partialBytes += chunk.length;
       } catch (error) {
         isBroken = true;
         this.#status.counters.receivedFailures++;

@@ -32,6 +32,11 @@ export interface PeerStatistics extends Readonly<PeerCounters> {
   readonly lastFailure?: string | undefined;
   /** Whether it has connected to this member. */
   readonly isAttached: boolean;
+  /**
+   * Bytes that have arrived from it while a Raft message was still incomplete; snapshots do not count. It grows on a slow
+   * link that carries a large message, and not on one that passes only heartbeats.
+   */
+  readonly partialBytes?: number;
   readonly roundTripMs: number | undefined;
   readonly clockOffset?: ClockOffset | undefined;
 }
@@ -207,8 +212,16 @@ export class PeerTransport {
   statistics(id: NodeId): PeerStatistics | undefined {
     const peer = this.#peers.get(id);
     if (peer === undefined) return undefined;
-    const { activeSinceMs, lastFailure, isAttached, roundTripMs, clockOffset } = peer;
-    return { ...peer.counters, activeSinceMs, lastFailure, isAttached, roundTripMs, clockOffset };
+    const { activeSinceMs, lastFailure, isAttached, partialBytes, roundTripMs, clockOffset } = peer;
+    return {
+      ...peer.counters,
+      activeSinceMs,
+      lastFailure,
+      isAttached,
+      partialBytes,
+      roundTripMs,
+      clockOffset,
+    };
   }
 
   /**

@@ -13,8 +13,11 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import { describe, type TestContext, test } from 'node:test';
+import { AppendStreamEncoder } from '../../src/peer/append-stream.js';
 import { introduction } from '../../src/peer/headers.js';
+import { LINK_HEARTBEAT } from '../../src/peer/link-heartbeat.js';
 import { encodeMessage } from '../../src/peer/message-encoder.js';
 import { encodeMessageFrame, MessageStreamDecoder } from '../../src/peer/message-stream.js';
 import { toSettings } from '../../src/peer/options.js';
@@ -181,6 +184,59 @@ describe('without visible progress', () => {
       assert.equal(timeOut(socket), 'given up');
     });
   }
+});
+
+describe('partialBytes', () => {
+  const message = append(PEER, LOCAL, 1, LARGE.subarray(0, 3000));
+  const partialBytes = (link: Link) => link.member.transport.statistics(PEER)?.partialBytes;
+
+  async function sendInTwoParts(link: Link, output: Writable, bytes: Buffer): Promise<void> {
+    output.write(bytes.subarray(0, 1000));
+    await until(() => partialBytes(link) === 1000);
+    output.write(bytes.subarray(1000));
+    await until(() => {
+      link.clock.runImmediates();
+      return link.member.received.length === 1;
+    });
+  }
+
+  const frames = {
+    message: encodeMessageFrame(message),
+    msgapp: new AppendStreamEncoder().encode(message),
+  };
+  for (const [kind, frame] of Object.entries(frames)) {
+    test(`counts all but the last part of a frame in the ${kind} stream`, async (t) => {
+      const link = await Link.start(t);
+      const stream = link.responses.find(({ req }) => req.url?.includes(`/${kind}/`));
+      assert.ok(stream !== undefined);
+      await sendInTwoParts(link, stream.writeHead(200, HEADERS), frame);
+      assert.equal(partialBytes(link), 1000);
+    });
+  }
+
+  test('counts all but the last part of a posted message', async (t) => {
+    const link = await Link.start(t);
+    const body = encodeMessage(message);
+    const headers = { ...HEADERS, 'Content-Length': body.length };
+    const post = request(`${link.member.url}/raft`, { method: 'POST', headers, agent: false });
+    await sendInTwoParts(
+      link,
+      post.on('error', () => {}),
+      body,
+    );
+    assert.equal(partialBytes(link), 1000);
+  });
+
+  test('counts no complete messages and no keep-alives', async (t) => {
+    const link = await Link.start(t);
+    await link.hear('POST');
+    await link.hear('stream');
+    link.responses
+      .find(({ headersSent }) => headersSent)
+      ?.write(encodeMessageFrame(LINK_HEARTBEAT));
+    await link.hear('stream');
+    assert.equal(partialBytes(link), 0);
+  });
 });
 
 describe('an append that Raft repeats', () => {
