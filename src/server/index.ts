@@ -22,8 +22,7 @@ export type {
   WitnessPlace,
 } from './options.js';
 export { CONFIG_OPTIONS } from './options.js';
-export type { ProposalCallback } from './replication/proposals.js';
-export type { ClientCall } from './replication/write-room.js';
+export type { ClientCall, ProposalCallback } from './replication/proposals.js';
 export { KvorumServer } from './server.js';
 export { OUT_OF_SERVICE, type ServiceState } from './service-state.js';
 export type { WitnessStatus } from './services/witness/index.js';

@@ -17,7 +17,7 @@ export interface MemberSnapshotsDependencies {
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'resumeAppends'>;
   readonly node: Pick<RaftView, 'isMissingOnFollower' | 'reportedIndex'>;
-  readonly room: { readonly walAllowanceBytes: number; refusedBytes: number };
+  readonly room: { readonly walAllowanceBytes: number; snapshotEnded(hasFitted: boolean): void };
   readonly owner: SnapshotsOwner;
 }
 

@@ -21,6 +21,7 @@ import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { PeerLink } from './peer-link.js';
 import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
+import { Admission } from './replication/admission.js';
 import type { DiskLog } from './replication/disk-log.js';
 import {
   DiskMonitor,
@@ -40,7 +41,6 @@ import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
 import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
 import { SpaceMonitor, type SpaceOwner } from './space/space-monitor.js';
-import { WaitingWrites } from './space/waiting-writes.js';
 import { AlarmType } from './state/alarms.js';
 
 /**
@@ -97,6 +97,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly space: SpaceMonitor;
   readonly service: ServiceState;
   readonly #peerRooms: PeerRooms;
+  readonly #admission: Admission;
   readonly #options: ServerOptions;
   readonly #dependencies: ReplicaDependencies;
   readonly #data: MemberData;
@@ -139,7 +140,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const room = new DiskRoom({ ...data, ...state, wal, storeDirectory });
     const driver = new RaftDriver(options, { node, storage, wal, backend, room, clock, logger });
     backend.follow(driver.durable);
-    const writes = new WaitingWrites(MAX_WAITING_BYTES, { ...state, clock, room, driver });
     this.ids = ids;
     this.driver = driver;
     this.#snapshots = new MemberSnapshots(options, data, {
@@ -160,7 +160,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { memberId, electionTimeoutMs },
       { clock, cluster, peers: this.peers },
     );
-    this.proposals = this.#createProposals(writes);
     const { peers, logHolds: holds } = this;
     const parts = {
       ...dependencies,
@@ -176,19 +175,21 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { scope, ids, driver, backend, store, metrics },
     );
     const service = new ServiceState({ logger: this.#logger, reads: this.reads });
-    const others = new PeerRooms({ ...parts, peers, holds });
+    const others = new PeerRooms({ ...parts, peers, holds, room });
     const snapshots = this.#snapshots;
     this.service = service;
     this.#peerRooms = others;
     this.space = new SpaceMonitor(options.maxWals, {
       ...parts,
       room,
-      writes,
       others,
       snapshots,
       service,
       owner: this,
     });
+    const admission = new Admission(MAX_WAITING_BYTES, { ...parts, room, space: this.space });
+    this.#admission = admission;
+    this.proposals = this.#createProposals(admission);
     const timing = { memberId, tickMs, electionTicks, timeoutMs: requestTimeoutMs(options) };
     const backlog = new Backlog(timing, { backend, metrics, service, driver });
     this.backlog = backlog;
@@ -205,7 +206,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { clock: scope, logger: this.#logger, driver, cluster, metrics },
     );
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
-    driver.attach({ applier: this.#applyLoop, peers, reads: this.reads, owner: this, writes });
+    driver.attach({ applier: this.#applyLoop, peers, reads: this.reads, owner: this, admission });
   }
 
   #createPeerLink(): PeerLink {
@@ -243,7 +244,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     );
   }
 
-  #createProposals(writes: WaitingWrites): Proposals {
+  #createProposals(admission: Admission): Proposals {
     const { ids, driver, timeouts } = this;
     const { state, metrics } = this.#data;
     const { maxRequestBytes, prefersLeaseEnds } = this.#options;
@@ -263,7 +264,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         node: driver.node,
         backend: state.backend,
         timeouts,
-        writes,
+        admission,
         metrics,
       },
     );
@@ -441,6 +442,11 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   hasAlarm(): boolean {
     return this.#data.state.alarms.isRaised(AlarmType.noSpace);
+  }
+
+  spaceMeasured(): void {
+    this.#admission.retry();
+    this.driver.process();
   }
 
   handOver(ids: readonly bigint[]): void {

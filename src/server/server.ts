@@ -35,8 +35,7 @@ import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import { unlessDiskHangs } from './replication/disk-monitor.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
-import type { ProposalCallback } from './replication/proposals.js';
-import type { ClientCall } from './replication/write-room.js';
+import type { ClientCall, ProposalCallback } from './replication/proposals.js';
 import { type AutoCompactor, createAutoCompactor } from './services/auto-compaction/index.js';
 import {
   CorruptionChecker,

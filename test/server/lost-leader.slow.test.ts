@@ -1,14 +1,14 @@
 /** What clients of the other members see when the leader is lost, in virtual time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { Cluster, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock, LockRequest } from '../../src/proto/generated/v3lockpb.js';
 import { type Message, MessageType, RawNode } from '../../src/raft/index.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { LeaseForwarding } from '../../src/server/leases/lease-forwarding.js';
+import { Admission } from '../../src/server/replication/admission.js';
 import { Proposals } from '../../src/server/replication/proposals.js';
-import { WaitingWrites } from '../../src/server/space/waiting-writes.js';
 import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
@@ -20,12 +20,11 @@ const PATIENT = { timeoutMs: 20_000 };
 const HOLDER = Buffer.from('lock/holder');
 const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
 
-const { offer } = WaitingWrites.prototype;
+const { receive } = Admission.prototype;
 const { submit } = Proposals.prototype;
-const { step } = RawNode.prototype;
-const IGNORES_STAMPS = instead(RawNode.prototype, 'step', {
-  value(this: RawNode, message: Message) {
-    step.call(this, message.type === MessageType.propose ? { ...message, term: 0 } : message);
+const IGNORES_STAMPS = instead(Admission.prototype, 'receive', {
+  value(this: Admission, message: Message) {
+    receive.call(this, { ...message, term: 0 });
   },
 });
 
@@ -143,14 +142,7 @@ trap(
 trap(
   'writes that wait for room at the leader are applied once under the next',
   {
-    'it carries them into the next term': instead(WaitingWrites.prototype, 'offer', {
-      value(this: WaitingWrites, writes: Parameters<typeof offer>[0]) {
-        offer.call(
-          this,
-          writes.map((write) => ({ ...write, onlyInTerm: 0 })),
-        );
-      },
-    }),
+    'it carries them into the next term': IGNORES_STAMPS,
   },
   async () => {
     const { cluster, leader, follower, writeFor, outcome } = await start();
@@ -167,6 +159,46 @@ trap(
     const { longestMs, applied } = await outcome();
     assert.deepEqual([applied, longestMs < Infinity], [[1], true]);
     assert.ok(serverOf(follower).term > term);
+  },
+);
+
+const HOLDS_NOTHING = instead(Admission.prototype, 'retry', { value() {} });
+
+trap(
+  'writes and a change of members that arrive during a transfer are applied when it has failed',
+  { 'they are dropped': HOLDS_NOTHING },
+  async () => {
+    const { cluster, leader, follower, third, at, writeFor, outcome } = await start({
+      strictReconfigCheck: false,
+    });
+    const { term } = serverOf(leader);
+    cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
+    serverOf(leader).raft.driver.transferLeader(serverOf(third).memberId);
+    // Its sender does not repeat an update.
+    const update = { id: serverOf(third).memberId, peerUrls: ['http://c:2380', 'http://c:2390'] };
+    const updated = at(follower).call(Cluster.methods.memberUpdate, update, PATIENT);
+    await writeFor(500, leader, follower, third);
+    await cluster.settle(updated);
+    const { longestMs, applied } = await outcome();
+    assert.deepEqual([applied, longestMs < 1300, serverOf(leader).term], [[1], true, term]);
+  },
+);
+
+trap(
+  'writes without a stamp that arrive during a transfer reach the next leader',
+  { 'they are dropped': HOLDS_NOTHING },
+  async () => {
+    const { cluster, leader, follower, third, writeFor, outcome } = await start({
+      stampsProposals: false,
+    });
+    const { memberId, raft } = serverOf(leader);
+    cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
+    raft.driver.transferLeader(serverOf(third).memberId);
+    await writeFor(300, follower, third);
+    cluster.network.healAll();
+    for (const id of [memberId, serverOf(third).memberId]) raft.driver.transferLeader(id);
+    const { longestMs, applied } = await outcome();
+    assert.deepEqual([applied, longestMs < 600, serverOf(third).isLeader], [[1], true, true]);
   },
 );
 

@@ -16,7 +16,9 @@ function measured({ freeMib, ...facts }: Facts): rules.Measurements {
   return {
     roomFor: (work) => roomFor(work, { freeBytes: freeMib * MIB, sizeBytes: Infinity }),
     isAmple: freeMib >= 256,
+    promisedBytes: 0,
     wantedBytes: 0,
+    isOutOfService: false,
     isFreeing: false,
     hasReader: false,
     refusedIndex: 0,

@@ -52,6 +52,15 @@ function users({ auth, metrics, tenantQuotas }: KvorumServer): Family[] {
       'Requests refused because of the quota of a prefix or a role.',
       () => tenantQuotas.refusals,
     ),
+    counters(
+      'kvorum_forwarded_proposals_dropped_total',
+      'Writes of other members that waited here for the Raft log and were given up, by reason.',
+      () =>
+        Object.entries(metrics.droppedProposals).map(([reason, value]) => ({
+          labels: { reason },
+          value,
+        })),
+    ),
   ];
 }
 

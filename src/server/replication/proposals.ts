@@ -17,7 +17,25 @@ import { encodeInBothForms, type KindWithLegacyForm } from './legacy-entries.js'
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';
-import type { ClientCall, PendingWrite, WriteRoom } from './write-room.js';
+
+/** The call in which a request has arrived. It is over when its client has given up. */
+export interface ClientCall {
+  readonly isOver?: boolean;
+  /** The request waits for a leader like any other, but is not repeated if that leader loses it. */
+  readonly isSentOnce?: boolean;
+}
+
+/** An entry that is not in the log yet. */
+export interface PendingWrite {
+  readonly entry: Uint8Array;
+  /** It waits no longer than this, on the monotonic clock. */
+  readonly untilMs: number;
+  readonly call?: ClientCall | undefined;
+  /** Called when Raft has taken it, with `RawNode.proposalTerm`. */
+  readonly sent?: (term: number) => void;
+  /** Answers its client, if that is one of this member. */
+  readonly refuse?: (error: Error) => void;
+}
 
 /** Called once with the result of a request, or with the error. */
 export type ProposalCallback = (error: Error | null, result: ApplyResult | undefined) => void;
@@ -58,15 +76,15 @@ export interface ProposalOptions {
 export interface ProposalDependencies {
   readonly ids: RequestIds;
   readonly scope: Scope;
-  readonly driver: Pick<
-    RaftDriver,
-    'propose' | 'term' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'
-  >;
+  readonly driver: Pick<RaftDriver, 'term' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'>;
   readonly node: Pick<RaftView, 'proposalTerm'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
-  readonly writes?: WriteRoom;
+  /** See `Admission.submit`. */
+  readonly admission: {
+    submit(entries: readonly Uint8Array[], writeAt: (at: number) => PendingWrite): boolean;
+  };
   readonly metrics?: Pick<MemberMetrics, 'failedProposals' | 'requests'>;
 }
 
@@ -229,7 +247,7 @@ export class Proposals {
   #propose(): void {
     this.#cancelCollecting?.();
     this.#cancelCollecting = undefined;
-    const { scope, node } = this.#dependencies;
+    const { scope, node, admission } = this.#dependencies;
     if (this.#haveWaited) this.#dropAbandoned();
     while (this.#gathered.length > 0 && !scope.isClosed && !this.#mayHaveLost) {
       const gathered = this.#gathered;
@@ -239,7 +257,7 @@ export class Proposals {
       try {
         const term = node.proposalTerm;
         const requestAt = (at: number): PendingRequest => gathered[at] as PendingRequest;
-        if (this.#proposeOrOffer(batch, (_, at) => this.#writeOf(requestAt(at)))) {
+        if (admission.submit(batch, (at) => this.#writeOf(requestAt(at)))) {
           for (let at = 0; at < batch.length; at++) requestAt(at).term = term;
         }
       } catch (error) {
@@ -265,20 +283,6 @@ export class Proposals {
     const abandoned = this.#gathered.filter(isAbandoned);
     this.#gathered = this.#gathered.filter((pending) => !isAbandoned(pending));
     for (const pending of abandoned) this.#fail(pending, timeouts.error(pending.startMs));
-  }
-
-  /** Returns whether Raft has taken them at once. */
-  #proposeOrOffer(
-    entries: readonly Uint8Array[],
-    writeOf: (entry: Uint8Array, at: number) => PendingWrite,
-  ): boolean {
-    const { driver, writes } = this.#dependencies;
-    if (writes === undefined) driver.propose(entries);
-    else if (!writes.ifRoom(entries, () => driver.propose(entries))) {
-      writes.offer(entries.map(writeOf));
-      return false;
-    }
-    return true;
   }
 
   #writeOf(pending: PendingRequest): PendingWrite {
@@ -350,10 +354,10 @@ export class Proposals {
   }
 
   #proposeAsLeader(entries: readonly Uint8Array[]): void {
-    const { scope, driver } = this.#dependencies;
+    const { scope, driver, admission } = this.#dependencies;
     if (scope.isClosed || !driver.isLeader || entries.length === 0) return;
     try {
-      this.#proposeOrOffer(entries, (entry) => ({ entry, untilMs: -Infinity }));
+      admission.submit(entries, (at) => ({ entry: entries[at] as Uint8Array, untilMs: -Infinity }));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
     }

@@ -6,7 +6,6 @@ import {
   type AnyConfChange,
   APPEND_THREAD,
   APPLY_THREAD,
-  EntryType,
   LocalMessageError,
   type MemoryStorage,
   type Message,
@@ -31,9 +30,7 @@ import {
 import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { DurableLog } from './durable-log.js';
-import { HeldProposals, MAX_HELD_MS } from './held-proposals.js';
 import { UnappliedBytes } from './unapplied-bytes.js';
-import type { WriteRoom } from './write-room.js';
 
 export interface RaftDriverOptions extends AppendGateOptions {
   readonly tickMs: number;
@@ -56,8 +53,8 @@ export interface DriverOutlets {
   readonly peers: AppendStreams & { send(messages: readonly Message[]): void };
   readonly reads: { readStates(states: readonly ReadState[]): void };
   readonly owner: DriverOwner;
-  /** Asked before a leader takes the proposals of other members. */
-  readonly writes?: WriteRoom;
+  /** Gets the proposals of other members, and is told when Raft may take those that it has refused. */
+  readonly admission: { receive(message: Message): void; retry(): void };
 }
 
 export interface RaftDriverDependencies {
@@ -87,7 +84,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   readonly #storage: MemoryStorage;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #held: HeldProposals;
   readonly #gate: AppendGate;
   readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
@@ -108,7 +104,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.#storage = storage;
     this.#clock = clock;
     this.#logger = logger.child('server/raft');
-    this.#held = new HeldProposals(clock);
     const durable = new DurableLog(storage.lastIndex());
     this.durable = durable;
     this.#applies = new ApplyQueue({ driver: this, node, backend, durable, clock });
@@ -138,7 +133,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   start(): void {
     this.#cancelTicks = this.#clock.setInterval(() => {
       this.#node.tick();
-      this.#retryHeldProposals();
+      this.#retryAdmission();
       this.process();
     }, this.#options.tickMs);
     this.process();
@@ -257,45 +252,26 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #receiveOne(message: Message): void {
     try {
       if (message.type === MessageType.append) this.#gate.receive(message);
-      else if (message.type === MessageType.propose) this.#stepProposal(message);
+      else if (message.type === MessageType.propose) this.outlets.admission.receive(message);
       else this.#node.step(message);
     } catch (error) {
-      if (error instanceof ProposalDroppedError) {
-        this.#held.add(message, error);
-        return;
-      }
       // Late or wrong messages from another member are harmless and can be ignored.
       const isExpected = error instanceof PeerNotFoundError || error instanceof LocalMessageError;
       if (!isExpected) this.fail(error);
     }
   }
 
-  #stepProposal(message: Message): void {
-    const { writes } = this.outlets;
-    const step = (): void => this.#node.step(message);
-    const areRequests = message.entries.every(({ type }) => type === EntryType.normal);
-    const entries = message.entries.map(({ data }) => data);
-    const { term } = message;
-    const mayTake = this.isLeader && (term === 0 || term === this.term);
-    if (writes === undefined || !mayTake || !areRequests) step();
-    else if (!writes.ifRoom(entries, step)) {
-      const untilMs = this.#clock.nowMs() + MAX_HELD_MS;
-      writes.offer(entries.map((entry) => ({ entry, untilMs, onlyInTerm: term })));
-    }
+  /** Gives Raft a proposal as it is. Call {@link process} afterwards. Throws ProposalDroppedError. */
+  stepProposal(message: Message): void {
+    this.#node.step(message);
   }
 
-  /**
-   * Retries proposals of other members that were dropped. Now this member may accept them, or forward those
-   * without a stamp to the next leader.
-   */
-  #retryHeldProposals(): void {
-    if (this.#isStopped || this.#held.isEmpty) return;
+  #retryAdmission(): void {
     try {
-      this.#held.retry((message) => this.#stepProposal(message));
+      if (!this.#isStopped) this.outlets.admission.retry();
     } catch (error) {
       this.fail(error);
     }
-    this.process();
   }
 
   /** Entries for members that are behind have been read from disk. */
@@ -404,7 +380,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
       this.#proposedIndex = 0;
       owner.roleChanged(ready.softState);
       // Do it later, because Raft is still processing its current step.
-      this.#clock.setImmediate(() => this.#retryHeldProposals());
+      this.#clock.setImmediate(() => this.#retryAdmission());
     }
     if (ready.readStates.length > 0) reads.readStates(ready.readStates);
     const outgoing: Message[] = [];

@@ -22,8 +22,6 @@ export interface IncomingSnapshotOptions {
  * again.
  */
 export const MAX_AWAITED = 2;
-/** Stands for the unknown size of a snapshot that did not fit, so that all that is optional goes. */
-export const SNAPSHOT_BYTES = Number.MAX_SAFE_INTEGER;
 
 /** The steps of receiving a database. Each is reported when it is done. */
 export type IncomingStep = 'body stored' | 'backend written' | 'backend staged';
@@ -36,7 +34,7 @@ export interface IncomingSnapshotDependencies {
   /** Knows which snapshots Raft has accepted that are not installed yet. */
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot'>;
   /** Is told when a snapshot does not fit, so that the member frees what it can. */
-  readonly room?: { refusedBytes: number };
+  readonly room?: { snapshotEnded(hasFitted: boolean): void };
   readonly space?: { readonly rewritingBytes: number };
   readonly step?: (name: IncomingStep) => void;
 }
@@ -156,7 +154,7 @@ export class IncomingSnapshots {
       step('backend written');
       await staging.finish(index);
       this.#lastStaged = index;
-      if (room !== undefined) room.refusedBytes = 0;
+      room?.snapshotEnded(true);
       step('backend staged');
       const fields = { 'snapshot-index': index, 'took-ms': Math.round(clock.nowMs() - startMs) };
       logger.info('staged the database of a snapshot', {
@@ -176,7 +174,7 @@ export class IncomingSnapshots {
     return roomGuard(
       async () => (await roomIn(disk, directory, 'deletion')) - (space?.rewritingBytes ?? 0),
       () => {
-        if (room !== undefined) room.refusedBytes = SNAPSHOT_BYTES;
+        room?.snapshotEnded(false);
         return new SnapshotRefusedError('no space left for the snapshot beside the store');
       },
     );

@@ -11,7 +11,7 @@ export { DatabaseSnapshot } from './database-snapshot.js';
 export { SnapshotRefusedError } from './errors.js';
 export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
-export { IncomingSnapshots, type IncomingStep, SNAPSHOT_BYTES } from './incoming-snapshots.js';
+export { IncomingSnapshots, type IncomingStep } from './incoming-snapshots.js';
 export { type InstallStep, SnapshotInstaller } from './install.js';
 export { LogHolds } from './log-holds.js';
 export { OutgoingSnapshots } from './outgoing-snapshots.js';

@@ -5,8 +5,8 @@ import { ROOM_STEP_BYTES, spaceIn } from '../../storage/free-bytes.js';
 import { allowanceOf, roomFor, UNLIMITED, type Work } from '../../storage/space-budget.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { AppendRoom } from '../replication/append-gate.js';
-import { SNAPSHOT_BYTES } from '../snapshots/index.js';
 import { type Cost, type CostSource, costOf, plainBytesOf } from './entry-cost.js';
+import { FIRST_DECISION, type SpaceDecision } from './space-state.js';
 
 const requestOf = ({ type, data }: Entry): Uint8Array =>
   type === EntryType.normal ? data : new Uint8Array(0);
@@ -27,15 +27,13 @@ export interface DiskRoomDependencies extends CostSource {
 export class DiskRoom implements AppendRoom {
   /** Called when a new measurement is due. */
   onStale: () => void = () => {};
-  /** How far a follower takes puts that are not known to be committed. */
-  followerWork: Work = 'put';
-  /** The size of the leader's append or snapshot that was too large for the disk; 0 if the last one was not. */
-  refusedBytes = 0;
-  /** What a leader may have promised to puts, for the sake of its followers' disks. */
-  quorumBytes = Infinity;
   /** What the budget allows the WAL. */
   walAllowanceBytes = Infinity;
   readonly #dependencies: DiskRoomDependencies;
+  #decision = FIRST_DECISION;
+  /** What was too large for the disk: the leader's last append or snapshot, and the largest write that waits; otherwise 0. */
+  #refused: number | 'snapshot' = 0;
+  #refusedWriteBytes = 0;
   #storeSpace = UNLIMITED;
   #walSpace = UNLIMITED;
   /** What the entries between two measurements will take. */
@@ -51,6 +49,38 @@ export class DiskRoom implements AppendRoom {
 
   constructor(dependencies: DiskRoomDependencies) {
     this.#dependencies = dependencies;
+  }
+
+  /** What follows from the last measurement. */
+  get decision(): SpaceDecision {
+    return this.#decision;
+  }
+
+  follow(decision: SpaceDecision): void {
+    const { space } = this.#dependencies.backend;
+    this.#decision = decision;
+    space.wantedBytes = decision.wantedBytes;
+    space.isNeededBack = decision.isNeededBack;
+  }
+
+  /** How much more room is needed. The size of a snapshot is not known, so for it all that is optional must go. */
+  wantedBytes(isLeader: boolean): number {
+    if (isLeader) this.#refused = 0;
+    if (this.#refused === 'snapshot') return Number.MAX_SAFE_INTEGER;
+    return Math.max(this.#refused, this.#refusedWriteBytes);
+  }
+
+  snapshotEnded(hasFitted: boolean): void {
+    this.#refused = hasFitted ? 0 : 'snapshot';
+  }
+
+  /** A write is too large for the disk. That counts until {@link forgetWrites}. */
+  refuseWrite(sizeBytes: number): void {
+    this.#refusedWriteBytes = Math.max(this.#refusedWriteBytes, sizeBytes);
+  }
+
+  forgetWrites(): void {
+    this.#refusedWriteBytes = 0;
   }
 
   /** One at a time. The log ends at `lastIndex`, and is in the WAL up to `durableIndex`. */
@@ -82,7 +112,8 @@ export class DiskRoom implements AppendRoom {
   /** What is left of that. The reserve of puts includes the running rewrite. */
   leftFor(work: Work): number {
     const { promisedBytes, rewritingBytes } = this.#dependencies.backend.space;
-    if (work === 'put') return Math.min(this.measuredFor(work), this.quorumBytes) - promisedBytes;
+    if (work === 'put')
+      return Math.min(this.measuredFor(work), this.#decision.quorumBytes) - promisedBytes;
     return this.measuredFor(work) - promisedBytes - rewritingBytes;
   }
 
@@ -110,10 +141,13 @@ export class DiskRoom implements AppendRoom {
     if (this.#recentBytes >= ROOM_STEP_BYTES) this.onStale();
   }
 
-  /** The newest committed entry if any were refused since the last call, or 0. Another member has applied `appliedIndex`. */
+  /**
+   * If committed entries were refused since the last call, returns the newest committed one; otherwise 0. `appliedIndex` is
+   * the highest that another member has applied.
+   */
   takeRefusal(appliedIndex: number, lastIndex: number): number {
     this.#committedIndex = Math.max(this.#committedIndex, appliedIndex);
-    const firstIndex = this.refusedBytes === SNAPSHOT_BYTES ? 0 : this.#refusedIndex;
+    const firstIndex = this.#refused === 'snapshot' ? 0 : this.#refusedIndex;
     this.#refusedIndex = Infinity;
     return firstIndex <= this.#committedIndex ? Math.max(this.#committedIndex, lastIndex + 1) : 0;
   }
@@ -130,13 +164,14 @@ export class DiskRoom implements AppendRoom {
     const { sizeBytes, work } = this.#priced.cost;
     if (work === undefined) return this.#take(sizeBytes);
     const isPut = work === 'put';
+    const { followerWork } = this.#decision;
     // As at the leader, a put may begin at the border of its room, however large it is.
-    const floor = isPut && this.followerWork !== 'deletion' ? 'catchUp' : 'deletion';
+    const floor = isPut && followerWork !== 'deletion' ? 'catchUp' : 'deletion';
     // The others have not waited for this member, so its clients would wait in vain.
     const isCommitted = (last?.index ?? 0) <= this.#committedIndex;
-    const mayBegin = !isPut || isCommitted || this.leftFor(this.followerWork) > 0;
+    const mayBegin = !isPut || isCommitted || this.leftFor(followerWork) > 0;
     if (mayBegin && sizeBytes <= this.leftFor(floor)) return this.#take(sizeBytes);
-    this.refusedBytes = sizeBytes > this.measuredFor(floor) ? sizeBytes : 0;
+    this.#refused = sizeBytes > this.measuredFor(floor) ? sizeBytes : 0;
     this.#refusedIndex = entries[0]?.index ?? Infinity;
     this.onStale();
     return false;
@@ -144,7 +179,7 @@ export class DiskRoom implements AppendRoom {
 
   #take(sizeBytes: number): true {
     this.#priced = undefined;
-    this.refusedBytes = 0;
+    this.#refused = 0;
     this.#refusedIndex = Infinity;
     this.promise(sizeBytes);
     return true;

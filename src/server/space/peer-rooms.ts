@@ -5,6 +5,7 @@ import type { ClusterQueries, RoomReport, RoomState } from '../../peer/index.js'
 import type { RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
 import type { LogHolds } from '../snapshots/index.js';
+import type { DiskRoom } from './disk-room.js';
 
 const ASK_INTERVAL_MS = 250;
 /** A reader of the WAL that has stood still for this long is not waited for. A restart takes less. */
@@ -20,6 +21,7 @@ export interface PeerRoomsDependencies {
   readonly queries: Pick<ClusterQueries, 'room'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly node: Pick<RaftView, 'matchIndex' | 'reportedIndex'>;
+  readonly room: Pick<DiskRoom, 'decision'>;
   readonly holds: Pick<LogHolds, 'lowest'>;
   readonly storage: { oldestIndex(): number };
 }
@@ -37,8 +39,6 @@ interface Known {
 
 /** What the other members say about their disks, and how much of the WAL they need. Nobody asks while all have room. */
 export class PeerRooms {
-  /** The others ask back. */
-  wantsToBeAsked = false;
   readonly #dependencies: PeerRoomsDependencies;
   readonly #known = new Map<bigint, Known>();
   #askedMs = -Infinity;
@@ -59,11 +59,13 @@ export class PeerRooms {
   }
 
   async #askOne({ id, peerUrls }: Member): Promise<void> {
-    const { queries, node } = this.#dependencies;
+    const { queries, node, room } = this.#dependencies;
     const known = this.#knownOf(id);
     if (known.isAsked) return;
     known.isAsked = true;
-    const answer = queries.room(peerUrls, this.wantsToBeAsked).then((report) => report ?? OF_ETCD);
+    const answer = queries
+      .room(peerUrls, room.decision.wantsToBeAsked)
+      .then((report) => report ?? OF_ETCD);
     known.report = await answer.catch(() => undefined);
     if (known.report) this.#note(known, known.report.appliedIndex ?? node.matchIndex(id));
     known.isAsked = false;

@@ -5,23 +5,23 @@ import type { RoomReport } from '../../peer/index.js';
 import type { ServiceState } from '../service-state.js';
 import { type FreeingDependencies, freeing } from './freeing.js';
 import * as rules from './space-state.js';
-import type { WaitingWrites } from './waiting-writes.js';
 
 /** The disks are measured this often while little is written, and room is not short. */
 const IDLE_CHECK_MS = 1000;
 
-/** What a member's space has to do with its cluster. */
+/** Tells the monitor about the cluster, and acts there. */
 export interface SpaceOwner {
   quorum(): Pick<rules.Measurements, 'role' | 'others' | 'quorumSize'>;
   hasAlarm(): boolean;
   spaceExceeded(): void;
   handOver(successors: readonly bigint[]): void;
+  /** `DiskRoom` has a new measurement and decision. */
+  spaceMeasured(): void;
 }
 
 export interface SpaceMonitorDependencies extends FreeingDependencies {
   readonly scope: Scope;
   readonly logger: Logger;
-  readonly writes: WaitingWrites;
   readonly service: ServiceState;
   readonly owner: SpaceOwner;
 }
@@ -98,17 +98,13 @@ export class SpaceMonitor {
   }
 
   #measure(): rules.Measurements {
-    const { room, others, writes, driver, backend, service, owner, logger } = this.#dependencies;
-    if (driver.isLeader) room.refusedBytes = 0;
-    if (writes.wantedBytes > 0 && backend.space.wantedBytes === 0)
-      logger.warn('a request or the end of a lease is too large for the free disk space');
-    backend.space.wantedBytes = Math.max(room.refusedBytes, writes.wantedBytes);
-    backend.space.isNeededBack = this.#standing.refusedMs >= rules.FULL_AFTER_MS;
+    const { room, others, driver, backend, service, owner } = this.#dependencies;
     const appliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
     return {
       roomFor: (work) => room.measuredFor(work),
       isAmple: room.isAmple,
-      wantedBytes: backend.space.wantedBytes,
+      promisedBytes: backend.space.promisedBytes,
+      wantedBytes: room.wantedBytes(driver.isLeader),
       isFreeing: this.#free(),
       hasReader: backend.openViewCount > 0,
       refusedIndex: room.takeRefusal(appliedIndex, driver.lastIndex),
@@ -116,31 +112,30 @@ export class SpaceMonitor {
       isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
       nowMs: this.#dependencies.scope.nowMs(),
       hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning', 'full'),
+      isOutOfService: service.isOut,
       ...owner.quorum(),
     };
   }
 
   #act(now: rules.Measurements): void {
-    const { scope, room, others, writes, driver, service, owner, logger } = this.#dependencies;
+    const { scope, room, others, driver, service, owner, logger } = this.#dependencies;
     const standing = rules.nextStanding(this.#standing, now);
+    const decision = rules.decide(standing, now);
     const wasFull = this.isFull;
     this.#standing = standing;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
     if (wasFull && !this.isFull) logger.info('the disk has free space for puts again');
+    if (driver.isLeader && decision.wantedBytes > 0 && room.decision.wantedBytes === 0)
+      logger.warn('a request or the end of a lease is too large for the free disk space');
+    room.follow(decision);
     service.set(rules.STATES[standing.state].phase, 'full');
-    room.followerWork = rules.followerWork(standing, now);
-    room.quorumBytes = driver.isLeader ? rules.underWayBytes(standing, now) : Infinity;
-    const isShort = room.leftFor('put') <= 0 || now.wantedBytes > 0 || this.isFull;
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
-    others.wantsToBeAsked = service.isOut || standing.isAlarmOverdue;
     const isAnyOut = service.isOut || others.all.some((other) => other.isOutOfService);
-    if (isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();
-    if (rules.raisesAlarm(standing, now)) owner.spaceExceeded();
-    else if (driver.isLeader && isShort && room.quorumBytes > 0)
-      owner.handOver(rules.successors(standing, now));
-    const waitingCount = writes.retry(this, standing.stuckMs >= rules.FULL_AFTER_MS);
-    driver.process();
-    if (!isShort && !this.lacksQuorum && waitingCount === 0) return;
+    if (decision.isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();
+    if (decision.raisesAlarm) owner.spaceExceeded();
+    else if (decision.betterOff.length > 0) owner.handOver(decision.betterOff);
+    owner.spaceMeasured();
+    if (!decision.isShort && !decision.lacksQuorum) return;
     this.#busyUntilMs = scope.nowMs() + 2 * rules.CHECK_MS;
     this.#checks.wake();
   }

@@ -25,6 +25,8 @@ export type SpaceState = keyof typeof STATES;
 export interface Measurements {
   readonly roomFor: (work: Work) => number;
   readonly isAmple: boolean;
+  /** What entries that are not in the store yet will take. */
+  readonly promisedBytes: number;
   /** The size of a write or snapshot that is too large for the disk; 0 if there is none. */
   readonly wantedBytes: number;
   readonly isFreeing: boolean;
@@ -38,6 +40,8 @@ export interface Measurements {
   readonly nowMs: number;
   /** A linearizable read has succeeded since the member began to return. */
   readonly hasCaughtUp: boolean;
+  /** For whatever cause. */
+  readonly isOutOfService: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
   /** The other voters that can be reached. */
   readonly others: readonly (Partial<RoomReport> & { readonly id: bigint })[];
@@ -121,13 +125,56 @@ function stateOf(last: Standing, now: Measurements): SpaceState {
 const othersInService = ({ others }: Measurements): Measurements['others'] =>
   others.filter((other) => !other.isOutOfService);
 
+/** What the other parts of a member go by until the next measurement. */
+export const FIRST_DECISION = {
+  /** How far a follower takes puts that are not known to be committed. */
+  followerWork: 'put' as Work,
+  /** What a leader may have promised to puts, for the sake of its followers' disks. */
+  quorumBytes: Infinity,
+  /** Full disks leave no quorum for puts. */
+  lacksQuorum: false,
+  /** Freeing cannot make more room now. */
+  isExhausted: false,
+  wantedBytes: 0,
+  /** Readers must give up the files that they keep. */
+  isNeededBack: false,
+  /** Puts have to wait, or soon will. */
+  isShort: false,
+  /** The others should ask for this member's report, although they have room. */
+  wantsToBeAsked: false,
+  raisesAlarm: false,
+  /** The members to whom a leader that is short of room should hand over. */
+  betterOff: [] as readonly bigint[],
+};
+export type SpaceDecision = Readonly<typeof FIRST_DECISION>;
+
+export function decide(standing: Standing, now: Measurements): SpaceDecision {
+  const { wantedBytes } = now;
+  const quorumBytes = now.role === 'leader' ? underWayBytes(standing, now) : Infinity;
+  const leftBytes = Math.min(now.roomFor('put'), quorumBytes) - now.promisedBytes;
+  const isShort = leftBytes <= 0 || wantedBytes > 0 || !takesPuts(standing.state);
+  const isAlarmDue = raisesAlarm(standing, now);
+  const handsOver = now.role === 'leader' && isShort && quorumBytes > 0 && !isAlarmDue;
+  return {
+    followerWork: followerWork(standing, now),
+    quorumBytes,
+    lacksQuorum: standing.noQuorumMs > 0,
+    isExhausted: standing.stuckMs >= FULL_AFTER_MS,
+    wantedBytes,
+    isNeededBack: standing.refusedMs >= FULL_AFTER_MS,
+    isShort,
+    wantsToBeAsked: now.isOutOfService || standing.isAlarmOverdue,
+    raisesAlarm: isAlarmDue,
+    betterOff: handsOver ? successors(standing, now) : [],
+  };
+}
+
 /** An alarm that nobody can commit would wait in the log, and refuse puts when a stopped member is back. */
-export function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
+function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
   const canCommit = canLogAlarm(now) && othersInService(now).length + 1 >= now.quorumSize;
   return now.role === 'leader' && noQuorumMs > 0 && canCommit;
 }
 
-/** How far a follower takes puts that are not known to be committed. */
 export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
   // It gives the leader time for the alarm. Then it uses its reserve, because only a later entry can help it.
   const isWedged = stuckMs >= PATIENCE_MS && !now.isFreeing;

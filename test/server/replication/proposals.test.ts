@@ -38,11 +38,14 @@ function createProposals(
     {
       ids: new RequestIds(0xabcdn, clock.unixMs()),
       scope: clock.scope,
-      driver: {
-        propose(batch) {
+      admission: {
+        submit(batch) {
           batches.push([...batch]);
           options.propose?.();
+          return true;
         },
+      },
+      driver: {
         committedIndex: options.unapplied ?? 0,
         isLeader: true,
         get term() {

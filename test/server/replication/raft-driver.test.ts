@@ -86,6 +86,7 @@ async function createDriver(
       pauseAppends: (from, isPaused) => (isPaused ? paused.add(from) : paused.delete(from)),
     },
     reads: { readStates() {} },
+    admission: { receive: () => assert.fail('a proposal'), retry() {} },
     owner: { applied() {}, reported() {}, install, roleChanged() {}, failed },
   });
   cleanup.after(async () => {

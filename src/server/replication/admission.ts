@@ -1,0 +1,237 @@
+import type { Clock } from '../../base/clock.js';
+import { EtcdError } from '../../base/errors.js';
+import {
+  createMessage,
+  DEFAULT_MESSAGE_SIZE_BYTES,
+  EntryType,
+  type Message,
+  MessageType,
+  ProposalDroppedError,
+  type RaftView,
+} from '../../raft/index.js';
+import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
+import type { MemberMetrics } from '../metrics.js';
+import type { DiskRoom } from '../space/disk-room.js';
+import type { Cost } from '../space/entry-cost.js';
+import { type Alarms, AlarmType } from '../state/alarms.js';
+import { MAX_BATCH_BYTES, type PendingWrite } from './proposals.js';
+import type { RaftDriver } from './raft-driver.js';
+
+/** Members that forward a write give up after 7 s or more. It must not enter the log after that. */
+export const MAX_FORWARDED_WAIT_MS = 5000;
+
+const TOO_LARGE =
+  'the disk is too full for this request: free space, or delete fewer keys at a time and compact';
+
+export interface AdmissionDependencies {
+  readonly clock: Clock;
+  readonly room: Pick<
+    DiskRoom,
+    | 'decision'
+    | 'sizeOf'
+    | 'costOf'
+    | 'leftFor'
+    | 'measuredFor'
+    | 'promise'
+    | 'refuseWrite'
+    | 'forgetWrites'
+    | 'onStale'
+  >;
+  /** Puts are refused while there is an explanation. That may change between two measurements. */
+  readonly space: { readonly explanation: string | undefined };
+  readonly driver: Pick<RaftDriver, 'propose' | 'stepProposal' | 'process'>;
+  readonly node: Pick<RaftView, 'isLeader' | 'term' | 'proposalTerm'>;
+  readonly alarms: Pick<Alarms, 'isRaised'>;
+  readonly metrics: Pick<MemberMetrics, 'droppedProposals'>;
+}
+
+interface WaitingWrite extends PendingWrite {
+  readonly cost: Cost;
+  /** The stamp of another member's write, which that member repeats in a later term; 0 if it has none. */
+  readonly onlyInTerm?: number;
+  /** Another member's change of members has a type of its own. */
+  readonly type?: EntryType;
+  /** It is in the log, was passed on, or was given up. */
+  isDone: boolean;
+}
+
+/**
+ * The entrance to the log. A write that cannot enter waits here, in the order of its arrival and until the deadline that it
+ * got then: for disk space, or if another member has forwarded it, for Raft's consent too. Deletions and compactions, which make
+ * room, may pass it. Only this member's own clients can be told of a refusal, so other writes that are given up are counted.
+ */
+export class Admission {
+  readonly #maxBytes: number;
+  readonly #dependencies: AdmissionDependencies;
+  #waiting: WaitingWrite[] = [];
+  #waitingBytes = 0;
+
+  /** Beyond `maxBytes`, writes of other members are dropped. This member's own have their limit in `Proposals`. */
+  constructor(maxBytes: number, dependencies: AdmissionDependencies) {
+    this.#maxBytes = maxBytes;
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Takes this member's own writes, and returns whether they have entered at once.
+   * @throws ProposalDroppedError
+   */
+  submit(entries: readonly Uint8Array[], writeAt: (at: number) => PendingWrite): boolean {
+    const { driver } = this.#dependencies;
+    if (this.#ifRoom(entries, () => driver.propose(entries))) return true;
+    this.#add(entries.map((_, at) => writeAt(at)));
+    return false;
+  }
+
+  /** Takes the proposal of another member. A former leader passes on those without a stamp, which nobody else would repeat. */
+  receive(message: Message): void {
+    const { clock, driver, node, metrics } = this.#dependencies;
+    const { term: onlyInTerm, entries } = message;
+    const step = (): void => driver.stepProposal(message);
+    const isForThisLog = node.isLeader && (onlyInTerm === 0 || onlyInTerm === node.term);
+    try {
+      if (!isForThisLog) step();
+      if (!isForThisLog || this.#ifRoom(entries.map(dataOf), step)) return;
+    } catch (error) {
+      if (!(error instanceof ProposalDroppedError)) throw error;
+      if (!error.isTemporary) {
+        metrics.droppedProposals.invalid += entries.length;
+        return;
+      }
+    }
+    const untilMs = clock.nowMs() + MAX_FORWARDED_WAIT_MS;
+    this.#add(entries.map(({ data, type }) => ({ entry: data, type, untilMs, onlyInTerm })));
+  }
+
+  /** Call it at each tick, after a measurement of the disks, and when the leader has changed. */
+  retry(): void {
+    const { clock, node, room, metrics } = this.#dependencies;
+    room.forgetWrites();
+    if (this.#waiting.length === 0) return;
+    const nowMs = clock.nowMs();
+    for (const write of this.#waiting) {
+      const hasExpired = write.untilMs <= nowMs;
+      write.isDone = hasExpired || (write.onlyInTerm || node.term) !== node.term;
+      if (write.isDone && write.refuse === undefined)
+        metrics.droppedProposals[hasExpired ? 'timeout' : 'new_term']++;
+    }
+    this.#admit(this.#waiting.filter(({ isDone }) => !isDone));
+    this.#waiting = this.#waiting.filter(({ isDone }) => !isDone);
+    this.#waitingBytes = this.#waiting.reduce((sum, write) => sum + bytesOf(write), 0);
+    if (this.#waiting.length > 0) room.onStale();
+  }
+
+  #ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
+    const { room, node } = this.#dependencies;
+    if (room.decision.lacksQuorum) return false;
+    // A follower counts its entries when they come back from the leader.
+    const sizeBytes = node.isLeader ? room.sizeOf(entries) : 0;
+    if (node.isLeader && sizeBytes > room.leftFor('put')) return false;
+    propose();
+    room.promise(sizeBytes);
+    return true;
+  }
+
+  #add(writes: readonly Omit<WaitingWrite, 'cost' | 'isDone'>[]): void {
+    const { clock, room, metrics } = this.#dependencies;
+    const priced = writes.map((write) => {
+      const cost = room.costOf(isChange(write) ? [] : [write.entry]);
+      return { ...write, cost, isDone: false };
+    });
+    this.#admit(priced);
+    for (const write of priced) {
+      if (write.isDone || write.untilMs <= clock.nowMs()) continue;
+      if (write.refuse === undefined && this.#waitingBytes + bytesOf(write) > this.#maxBytes) {
+        metrics.droppedProposals.queue_full++;
+        continue;
+      }
+      this.#waiting.push(write);
+      this.#waitingBytes += bytesOf(write);
+    }
+    room.onStale();
+  }
+
+  /** Proposes those that have room, up to one batch of them, and refuses those that will get none. */
+  #admit(writes: readonly WaitingWrite[]): void {
+    const { room, space } = this.#dependencies;
+    const { explanation } = space;
+    // A part is as large as a message, so that it fits into Raft's limit as soon as a newer proposal does.
+    const parts: WaitingWrite[][] = [];
+    let admittedBytes = 0;
+    let partEndBytes = 0;
+    for (const write of writes) {
+      const isOver = write.call?.isOver === true;
+      if (!isOver && admittedBytes >= MAX_BATCH_BYTES.value) continue;
+      const verdict = isOver ? 'over' : this.#decide(write, explanation !== undefined);
+      if (verdict === 'go') {
+        if (admittedBytes >= partEndBytes || isChange(write)) {
+          parts.push([]);
+          partEndBytes = isChange(write) ? 0 : admittedBytes + DEFAULT_MESSAGE_SIZE_BYTES.value;
+        }
+        parts.at(-1)?.push(write);
+        admittedBytes += write.entry.length;
+        room.promise(this.#promiseOf(write));
+      } else if (verdict !== 'wait' && write.refuse !== undefined) {
+        write.isDone = true;
+        const reason = verdict === 'full' ? explanation : TOO_LARGE;
+        write.refuse(isOver ? new EtcdError('Timeout') : new EtcdError('NoSpace', reason));
+      }
+    }
+    const refusedAt = parts.findIndex((part) => !this.#propose(part));
+    for (const write of refusedAt < 0 ? [] : parts.slice(refusedAt).flat())
+      room.promise(-this.#promiseOf(write));
+  }
+
+  #promiseOf({ cost }: WaitingWrite): number {
+    return this.#dependencies.node.isLeader ? cost.sizeBytes : 0;
+  }
+
+  /** Returns false if Raft may take them later. */
+  #propose(part: readonly WaitingWrite[]): boolean {
+    const { driver, node, metrics } = this.#dependencies;
+    const term = node.proposalTerm;
+    const entries = part.map(({ entry: data, type = EntryType.normal }) => ({
+      type,
+      term: 0,
+      index: 0,
+      data,
+    }));
+    try {
+      // It has no sender: the next leader may be the member that it came from, which takes no message from itself.
+      driver.stepProposal(createMessage({ type: MessageType.propose, term, entries }));
+      driver.process();
+    } catch (error) {
+      if (!(error instanceof ProposalDroppedError)) throw error;
+      if (error.isTemporary) return false;
+      metrics.droppedProposals.invalid += part.length;
+    }
+    for (const write of part) {
+      write.isDone = true;
+      write.sent?.(term);
+    }
+    return true;
+  }
+
+  #decide(write: WaitingWrite, refusesPuts: boolean): 'go' | 'wait' | 'full' | 'too large' {
+    const { room, node, alarms } = this.#dependencies;
+    const { sizeBytes, work } = write.cost;
+    if (work === 'put' && refusesPuts) {
+      // Only the log can answer another member's put: the alarm refuses it there, or the next leader decides.
+      const fits = alarms.isRaised(AlarmType.noSpace) && sizeBytes <= room.leftFor('deletion');
+      return write.refuse === undefined && (fits || !node.isLeader) ? 'go' : 'full';
+    }
+    if (work === undefined || !node.isLeader) return 'go';
+    // A put may begin at the border of its room, or small ones would keep a large one out for ever.
+    if (work === 'put' && (room.decision.lacksQuorum || room.leftFor('put') <= 0)) return 'wait';
+    const floor = work === 'put' ? 'catchUp' : 'deletion';
+    if (sizeBytes <= room.leftFor(floor)) return 'go';
+    if (sizeBytes <= room.measuredFor(floor)) return 'wait';
+    room.refuseWrite(sizeBytes);
+    return room.decision.isExhausted ? 'too large' : 'wait';
+  }
+}
+
+const dataOf = ({ data }: { readonly data: Uint8Array }): Uint8Array => data;
+const bytesOf = ({ entry }: PendingWrite): number => entry.length + ENTRY_OVERHEAD_BYTES;
+const isChange = ({ type = EntryType.normal }: Pick<WaitingWrite, 'type'>): boolean =>
+  type !== EntryType.normal;
