@@ -20,12 +20,22 @@ import { type Message, MessageType, type NodeId } from '../../src/raft/index.js'
 import type { Dice } from '../support/dice.js';
 import { askHandler, type HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
+import {
+  type ConnectionEnds,
+  type LinkFault,
+  passes,
+  RETRANSMIT_MS,
+  SimConnection,
+  STREAM_TIMEOUT_MS,
+} from './links.js';
 import type { Scheduler } from './scheduler.js';
 
 /** How often a member looks whom it reaches. */
 const LOOK_INTERVAL_MS = 100;
 /** Where members ask for each other's facts. A leader asks for the data format before it sends a snapshot. */
 const FACTS_PATH = '/kvorum/member';
+/** `snapshotIdleTimeoutMs` in src/peer/options.ts. */
+const SNAPSHOT_TIMEOUT_MS = 30_000;
 const NONE = (): boolean => false;
 const NO_COUNTERS = {
   sentBytes: 0,
@@ -50,12 +60,14 @@ interface Question extends HttpRequest {
   readonly timeoutMs: number;
 }
 
-/** The ways between machines: slow, lossy, or cut in one direction. Machines are named by the first label of their host. */
+/** The links between machines, and their faults. Machines are named by the first label of their host. */
 export class SimNetwork {
   readonly #dice: Dice;
   readonly #scheduler: Scheduler;
   readonly #listening = new Map<string, Listening>();
   readonly #cut = new Set<string>();
+  /** By `from>to`. */
+  readonly #faults = new Map<string, LinkFault>();
   /** When the last message arrives that is on its way: those of one connection stay in order. */
   readonly #arrivals = new Map<string, number>();
   /** By `asker>asked`: when the last lost question for facts times out. */
@@ -74,13 +86,73 @@ export class SimNetwork {
     this.#scheduler = scheduler;
   }
 
-  /** Nothing gets from one machine to another any more. */
+  /** Nothing gets from one machine to another any more. All connections between them break at once, with an error. */
   cut(from: string, to: string): void {
     this.#cut.add(`${from}>${to}`);
   }
 
+  /** As {@link cut}, but neither machine notices before its streams time out. */
+  cutSilently(one: string, other: string): void {
+    this.silence(one, other);
+    this.silence(other, one);
+    const sinceMs = this.faultOf(one, other)?.deadSinceMs;
+    this.after(STREAM_TIMEOUT_MS, () => {
+      if (this.faultOf(one, other)?.deadSinceMs !== sinceMs) return;
+      this.cut(one, other);
+      this.#faults.delete(`${one}>${other}`);
+      this.#faults.delete(`${other}>${one}`);
+    });
+  }
+
+  /** Raft's messages get lost in this direction without an error, and pass in the other. No request passes. */
+  silence(from: string, to: string): void {
+    const deadSinceMs = this.faultOf(from, to)?.deadSinceMs ?? this.#scheduler.nowMs;
+    this.#addFault(from, to, { deadSinceMs });
+  }
+
+  /** A wrong MTU: large messages, requests and answers get lost in this direction without an error. */
+  loseLarge(from: string, to: string, { hasTls = false } = {}): void {
+    this.#addFault(from, to, { losesLarge: true, ...(hasTls && { losesHandshakes: true }) });
+  }
+
+  throttle(from: string, to: string, bytesPerMs: number): void {
+    this.#addFault(from, to, { bytesPerMs });
+  }
+
+  #addFault(from: string, to: string, fault: LinkFault): void {
+    this.#faults.set(`${from}>${to}`, { ...this.faultOf(from, to), ...fault });
+  }
+
+  faultOf(from: string, to: string): LinkFault | undefined {
+    if (this.#faults.size === 0) return undefined;
+    return this.#faults.get(`${machineAt(from)}>${machineAt(to)}`);
+  }
+
+  /** For how long this direction has been dead; undefined if it is not. */
+  silentForMs(from: string, to: string): number | undefined {
+    const sinceMs = this.faultOf(from, to)?.deadSinceMs;
+    return sinceMs === undefined ? undefined : this.#scheduler.nowMs - sinceMs;
+  }
+
+  /** Whether a request or an answer of this size gets past the silent faults. It needs both directions. */
+  carries(from: string, to: string, sizeBytes: number): boolean {
+    const [forth, back] = [this.faultOf(from, to), this.faultOf(to, from)];
+    if (forth?.losesHandshakes || back?.losesHandshakes) return false;
+    return passes(forth, sizeBytes) && passes(back, 0);
+  }
+
+  /** What a slow link adds to {@link delayMs}. */
+  transferMs(from: string, to: string, sizeBytes: number): number {
+    return sizeBytes / (this.faultOf(from, to)?.bytesPerMs ?? Infinity);
+  }
+
+  connect(ends: ConnectionEnds): SimConnection {
+    return new SimConnection(this.#scheduler, ends);
+  }
+
   healAll(): void {
     this.#cut.clear();
+    this.#faults.clear();
     this.lossPercent = 0;
     this.breakPercent = 0;
     this.loses = NONE;
@@ -90,9 +162,8 @@ export class SimNetwork {
   /** Whether everything arrives. */
   get isWhole(): boolean {
     const isQuick = this.latencyMs <= 2;
-    return (
-      isQuick && this.#cut.size + this.lossPercent + this.breakPercent === 0 && this.loses === NONE
-    );
+    const faults = this.#cut.size + this.#faults.size + this.lossPercent + this.breakPercent;
+    return isQuick && faults === 0 && this.loses === NONE;
   }
 
   /** TCP would send it again. Here the asker waits for its whole timeout, even if the network heals meanwhile. */
@@ -118,7 +189,7 @@ export class SimNetwork {
     return listening;
   }
 
-  /** The process at a host, if it can be reached and heard. */
+  /** The process at a host, unless the link is cut. Silent faults do not show here. */
   reach(from: string, to: string): Listening | undefined {
     const found = this.#listening.get(to);
     if (found === undefined || !found.life.isAlive) return undefined;
@@ -129,7 +200,8 @@ export class SimNetwork {
   refuses(from: string, to: string): boolean {
     const found = this.#listening.get(to);
     if (found === undefined || found.life.isAlive) return false;
-    return !this.isCut(from, to) && !this.isCut(to, from);
+    const isAnswered = passes(this.faultOf(from, to), 0) && passes(this.faultOf(to, from), 0);
+    return isAnswered && !this.isCut(from, to) && !this.isCut(to, from);
   }
 
   /** How long something takes from here to there; on one connection nothing overtakes. */
@@ -210,19 +282,17 @@ export class ProcessNetwork implements PeerNetwork {
           const cancel = clock.setTimeout(end, totalMs);
           if (isClosed) return end();
           open.add(end);
-          this.#life.later(this.#network.delayMs(`${this.#host}>${url.host}?`), () =>
-            this.#deliver(
-              url.host,
-              {
-                method,
-                path,
-                headers: { Host: `${url.host}:${url.port}`, ...headers },
-                body,
-                timeoutMs: totalMs,
-              },
-              end,
-            ),
-          );
+          const request = {
+            method,
+            path,
+            headers: { Host: `${url.host}:${url.port}`, ...headers },
+            body,
+            timeoutMs: totalMs,
+          };
+          const delayMs =
+            this.#network.delayMs(`${this.#host}>${url.host}?`) +
+            this.#network.transferMs(this.#host, url.host, sizeOf(request));
+          this.#life.later(delayMs, () => this.#deliver(url.host, request, end));
         }),
       close() {
         isClosed = true;
@@ -234,7 +304,8 @@ export class ProcessNetwork implements PeerNetwork {
   #deliver(host: string, request: Question, end: (answer?: Answer, code?: string) => void): void {
     const network = this.#network;
     const asked = network.reach(this.#host, host);
-    if (asked === undefined || asked.life.isHeld) {
+    const isLost = !network.carries(this.#host, host, sizeOf(request));
+    if (asked === undefined || asked.life.isHeld || isLost) {
       if (network.refuses(this.#host, host)) end(undefined, 'ECONNREFUSED');
       else network.noteLost(this.#host, host, request);
     } else if (asked.handler === undefined) {
@@ -242,12 +313,20 @@ export class ProcessNetwork implements PeerNetwork {
     } else {
       network.awaitStreams();
       void askHandler(asked.handler, request).then((answer) => {
-        if (network.reach(this.#host, host) !== asked) network.noteLost(this.#host, host, request);
-        else this.#life.later(network.delayMs(`${host}>${this.#host}!`), () => end(answer));
+        const sizeBytes = sizeOf(answer);
+        const isReached = network.reach(this.#host, host) === asked;
+        if (isReached && network.carries(host, this.#host, sizeBytes)) {
+          const transferMs = network.transferMs(host, this.#host, sizeBytes);
+          const delayMs = network.delayMs(`${host}>${this.#host}!`) + transferMs;
+          this.#life.later(delayMs, () => end(answer));
+        } else network.noteLost(this.#host, host, request);
       });
     }
   }
 }
+
+/** Entries have a connection of their own, as in etcd's protocol: other messages may overtake them. */
+type Channel = 'entries' | 'messages';
 
 interface KnownPeer {
   readonly host: string;
@@ -257,6 +336,8 @@ interface KnownPeer {
   streaming?: SimTransport | undefined;
   hasStreamed?: boolean;
   hasToldRemoval?: boolean;
+  /** Those that carry this member's messages to it. */
+  connections?: Record<Channel, SimConnection>;
 }
 
 /** Raft's messages in the form they have on the wire, without the wire. */
@@ -292,7 +373,8 @@ export class SimTransport implements RaftTransport {
   #closeStreams(): void {
     for (const { host } of this.#peers.values()) {
       const other = this.#network.reach(this.#host, host)?.transport;
-      if (other !== undefined) other.#lost(this.#options.memberId);
+      const isSilent = this.#network.silentForMs(this.#host, host) !== undefined;
+      if (other !== undefined && !isSilent) other.#lost(this.#options.memberId);
     }
   }
 
@@ -311,9 +393,36 @@ export class SimTransport implements RaftTransport {
   }
 
   #sendOne(message: Message, peer: KnownPeer): void {
-    const bytes = encodeMessage(message);
-    // Entries have a connection of their own, as in etcd's protocol: other messages may overtake them.
     const channel = message.type === MessageType.append ? 'entries' : 'messages';
+    peer.connections ??= {
+      entries: this.#connect(message.to, peer),
+      messages: this.#connect(message.to, peer),
+    };
+    const connection = peer.connections[channel];
+    const hasEntries = message.type === MessageType.append && message.entries.length > 0;
+    const label = hasEntries ? `${message.term} ${message.index}` : undefined;
+    // As `StreamWriter` does: a leader that probes repeats its append faster than a slow link carries it.
+    const isRepeated = label !== undefined && connection.carries(label);
+    const bytes = encodeMessage(isRepeated ? { ...message, entries: [] } : message);
+    const arrive = (): void => this.#transmit(message, bytes, peer, channel);
+    connection.send(bytes.length, arrive, isRepeated ? undefined : label);
+  }
+
+  #connect(id: NodeId, { host }: KnownPeer): SimConnection {
+    return this.#network.connect({
+      fault: () => this.#network.faultOf(this.#host, host),
+      isSenderAlive: () => this.#life.isAlive,
+      reopened: () => {
+        this.#lost(id);
+        const reader = this.#network.reach(this.#host, host)?.transport;
+        if (reader === undefined) return;
+        const sender = reader.#peers.get(this.#options.memberId);
+        if (sender !== undefined) sender.streaming = undefined;
+      },
+    });
+  }
+
+  #transmit(message: Message, bytes: Buffer, peer: KnownPeer, channel: Channel): void {
     const delayMs = this.#network.delayMs(`${this.#host}>${peer.host} ${channel}`);
     const isLost = this.#network.isLost(message);
     this.#network.after(delayMs, () => {
@@ -376,19 +485,30 @@ export class SimTransport implements RaftTransport {
     const peer = this.#peers.get(message.to);
     if (peer === undefined) throw new PeerRequestError('member not found');
     const bytes = encodeMessage(message);
-    await this.#pass(peer);
+    await this.#pass(peer, bytes.length);
     const target = this.#reached(peer);
     const { transport } = target;
     if (transport === undefined || transport.#isStopped) throw new PeerRequestError('stopped');
     transport.#hearHeaders(this);
-    const taken = transport.#take(decodeMessage(bytes), pieces, () => this.#pass(peer, target));
+    const taken = transport.#take(decodeMessage(bytes), pieces, (sizeBytes) =>
+      this.#pass(peer, sizeBytes, target),
+    );
     await Promise.race([taken, endOf(target.life)]);
   }
 
   /** One piece gets through, or the connection breaks. */
-  async #pass(peer: KnownPeer, sameAs?: Listening): Promise<void> {
-    const delayMs = this.#network.delayMs(`${this.#host}>${peer.host} snapshot`);
-    await new Promise<void>((resolve) => this.#network.after(delayMs, resolve));
+  async #pass(peer: KnownPeer, sizeBytes: number, sameAs?: Listening): Promise<void> {
+    const network = this.#network;
+    const delayMs =
+      network.delayMs(`${this.#host}>${peer.host} snapshot`) +
+      network.transferMs(this.#host, peer.host, sizeBytes);
+    await new Promise<void>((resolve) => network.after(delayMs, resolve));
+    // Pieces follow each other without a pause, so small ones fill large packets too.
+    for (let ms = 0; !network.carries(this.#host, peer.host, Infinity); ms += RETRANSMIT_MS) {
+      if (ms >= SNAPSHOT_TIMEOUT_MS || !this.#life.isAlive)
+        throw new PeerRequestError('i/o timeout');
+      await new Promise<void>((resolve) => network.after(RETRANSMIT_MS, resolve));
+    }
     const target = this.#reached(peer);
     const isOther = sameAs !== undefined && target !== sameAs;
     if (!this.#life.isAlive || isOther || this.#network.breaks()) {
@@ -405,11 +525,11 @@ export class SimTransport implements RaftTransport {
   async #take(
     message: Message,
     pieces: readonly Buffer[],
-    pass: () => Promise<void>,
+    pass: (sizeBytes: number) => Promise<void>,
   ): Promise<void> {
     async function* database(): AsyncGenerator<Buffer> {
       for (const piece of pieces) {
-        await pass();
+        await pass(piece.length);
         yield piece;
       }
     }
@@ -449,7 +569,17 @@ export class SimTransport implements RaftTransport {
 
   statistics(id: NodeId): PeerStatistics | undefined {
     const peer = this.#peers.get(id);
-    return peer && { ...NO_COUNTERS, activeSinceMs: peer.activeSinceMs, isAttached: true };
+    if (peer === undefined) return undefined;
+    const { activeSinceMs, streaming } = peer;
+    const partialBytes = streaming ? streaming.#partialBytesAt(this.#options.memberId) : 0;
+    const statistics = { ...NO_COUNTERS, activeSinceMs, isAttached: true, partialBytes };
+    return statistics;
+  }
+
+  /** How much of this member's incomplete messages has arrived at another. */
+  #partialBytesAt(id: NodeId): number {
+    const connections = this.#peers.get(id)?.connections;
+    return connections ? connections.entries.partialBytes + connections.messages.partialBytes : 0;
   }
 
   async stop(): Promise<void> {
@@ -459,7 +589,10 @@ export class SimTransport implements RaftTransport {
 
   #look(): void {
     for (const [id, peer] of this.#peers) {
-      const target = this.#network.reach(this.#host, peer.host);
+      const silentMs = this.#network.silentForMs(peer.host, this.#host);
+      if (silentMs !== undefined && silentMs < STREAM_TIMEOUT_MS) continue;
+      const target =
+        silentMs === undefined ? this.#network.reach(this.#host, peer.host) : undefined;
       const isReached = target?.transport !== undefined;
       if (!isReached && peer.isMember && target?.handler && !target.life.isHeld)
         this.#call(id, peer, target.handler);
@@ -500,6 +633,7 @@ export class SimTransport implements RaftTransport {
 
   /** Asks a member that has no transport yet for a stream, which it refuses. */
   #call(id: NodeId, { host }: KnownPeer, handler: RequestListener): void {
+    if (!this.#network.carries(this.#host, host, 0)) return;
     const headers = {
       ...introduction(toSettings(this.#options), this.#handlers.label?.()),
       'X-Raft-To': id.toString(16),
@@ -508,6 +642,11 @@ export class SimTransport implements RaftTransport {
     const path = `/raft/stream/message/${this.#options.memberId.toString(16)}`;
     void askHandler(handler, { method: 'GET', path, headers, body: undefined });
   }
+}
+
+/** About what a request or an answer takes on the wire. */
+function sizeOf({ headers, body }: HttpRequest | Answer): number {
+  return JSON.stringify(headers).length + (body?.length ?? 0);
 }
 
 function endOf(life: Life): Promise<never> {
