@@ -174,7 +174,8 @@ class SimDatabase implements Database {
   }
 
   async sync(): Promise<void> {
-    await this.#disk.carryOut(this.#life, () => this.#records.sync());
+    const sync = (): void => this.#records.sync();
+    await this.#disk.carryOut(this.#life, sync, sync, { isSync: true });
   }
 
   async sizeBytes(): Promise<number> {

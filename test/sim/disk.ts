@@ -16,12 +16,19 @@ export interface Strike {
   readonly run: () => void;
 }
 
+interface Work {
+  readonly kind?: 'names' | 'WAL' | undefined;
+  readonly isSync?: boolean;
+}
+
 /** A machine's disk. It outlives processes, and a loss of power in part. */
 export class SimDisk extends FileTree {
   readonly #dice: Dice;
   readonly #loadMs: number;
   /** How long a write or sync takes at most, in ms. */
   slownessMs = 1;
+  /** What each sync takes on top of that, in ms. */
+  flushMs = 0;
   /** What other programs leave. */
   freeBytes = 1e12;
   sizeBytes = Infinity;
@@ -95,7 +102,7 @@ export class SimDisk extends FileTree {
 
   get isHealthy(): boolean {
     const fails = this.nextError !== undefined || this.isOutOfHandles || this.isUnreadable;
-    return !fails && this.#hangs === undefined && this.slownessMs <= 1;
+    return !fails && this.#hangs === undefined && this.slownessMs <= 1 && this.flushMs === 0;
   }
 
   /** Whatever made it slow, or fail, is over. */
@@ -103,6 +110,7 @@ export class SimDisk extends FileTree {
     this.unhang();
     this.#strike = undefined;
     this.slownessMs = 1;
+    this.flushMs = 0;
     this.freeBytes = 1e12;
     this.nextError = undefined;
     this.isOutOfHandles = false;
@@ -128,7 +136,7 @@ export class SimDisk extends FileTree {
     life: Life,
     action: () => T,
     interrupted: () => unknown = action,
-    kind?: 'names' | 'WAL',
+    { kind, isSync = false }: Work = {},
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       let isDone = false;
@@ -146,7 +154,8 @@ export class SimDisk extends FileTree {
         }
       };
       const start = (): void => {
-        const durationMs = this.#dice.below(1000 * this.slownessMs) / 1000;
+        const flushMs = isSync ? this.flushMs : 0;
+        const durationMs = this.#dice.below(1000 * this.slownessMs) / 1000 + flushMs;
         this.#begun(life, durationMs, kind === 'names');
         life.later(durationMs, act);
       };
@@ -222,7 +231,8 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    await this.#disk.carryOut(this.#life, () => this.#disk.directory(path).sync());
+    const sync = (): void => this.#disk.directory(path).sync();
+    await this.#disk.carryOut(this.#life, sync, sync, { isSync: true });
   }
 
   protected async change(
@@ -230,7 +240,7 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
     change: (entries: Map<string, Node>) => void,
   ): Promise<void> {
     const action = (): void => this.#disk.directory(directory).change(change);
-    await this.#disk.carryOut(this.#life, action, action, 'names');
+    await this.#disk.carryOut(this.#life, action, action, { kind: 'names' });
   }
 }
 
@@ -249,11 +259,12 @@ class ProcessFile implements DiskFile {
 
   write(bytes: Uint8Array, sizeBytes: number, position: number, done: DiskCallback): void {
     this.#file.writtenUnixMs = this.#life.unixMs();
-    this.#later(done, () => this.#file.write(bytes.subarray(0, sizeBytes), position));
+    const write = (): void => this.#file.write(bytes.subarray(0, sizeBytes), position);
+    this.#later(done, { isSync: false }, write);
   }
 
   sync(done: DiskCallback): void {
-    this.#later(done, () => this.#file.sync());
+    this.#later(done, { isSync: true }, () => this.#file.sync());
   }
 
   writeThrough(bytes: Uint8Array, sizeBytes: number, position: number, done: DiskCallback): void {
@@ -261,7 +272,8 @@ class ProcessFile implements DiskFile {
     this.#file.writtenUnixMs = this.#life.unixMs();
     // The kernel has it then, and the disk not yet: power that is lost now tears it.
     const interrupted = (): void => this.#file.write(written, position);
-    this.#later(done, () => this.#file.writeThrough(written, position), interrupted);
+    const write = (): void => this.#file.writeThrough(written, position);
+    this.#later(done, { isSync: true }, write, interrupted);
   }
 
   async read(
@@ -283,8 +295,8 @@ class ProcessFile implements DiskFile {
 
   async close(): Promise<void> {}
 
-  #later(done: DiskCallback, action: () => void, interrupted = action): void {
-    this.#disk.carryOut(this.#life, action, interrupted, this.#kind).then(
+  #later(done: DiskCallback, work: Work, action: () => void, interrupted = action): void {
+    this.#disk.carryOut(this.#life, action, interrupted, { ...work, kind: this.#kind }).then(
       () => done(null),
       (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
     );
