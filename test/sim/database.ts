@@ -148,7 +148,10 @@ class SimDatabase implements Database {
     return {
       put: (key, value) => changes.push([key.toString('latin1'), Buffer.from(value)]),
       del: (key) => changes.push([key.toString('latin1'), undefined]),
-      write: () => this.#disk.carryOut(this.#life, () => this.#records.apply(changes)),
+      write: () => {
+        const apply = (): void => this.#records.apply(changes);
+        return this.#disk.carryOut(this.#life, apply, apply, { kind: 'store' });
+      },
     };
   }
 

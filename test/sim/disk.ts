@@ -17,7 +17,7 @@ export interface Strike {
 }
 
 interface Work {
-  readonly kind?: 'names' | 'WAL' | undefined;
+  readonly kind?: 'names' | 'WAL' | 'store' | undefined;
   readonly isSync?: boolean;
 }
 
@@ -29,6 +29,10 @@ export class SimDisk extends FileTree {
   slownessMs = 1;
   /** What each sync takes on top of that, in ms. */
   flushMs = 0;
+  /** What each write to a database takes on top of that, in ms: LevelDB stalls when its merges fall behind. */
+  storeStallMs = 0;
+  /** Work that has begun under one of these two goes on after the disk has healed. */
+  readonly #delayed = new Set<() => void>();
   /** What other programs leave. */
   freeBytes = 1e12;
   sizeBytes = Infinity;
@@ -102,7 +106,8 @@ export class SimDisk extends FileTree {
 
   get isHealthy(): boolean {
     const fails = this.nextError !== undefined || this.isOutOfHandles || this.isUnreadable;
-    return !fails && this.#hangs === undefined && this.slownessMs <= 1 && this.flushMs === 0;
+    const isQuick = this.slownessMs <= 1 && this.flushMs + this.storeStallMs === 0;
+    return !fails && this.#hangs === undefined && isQuick && this.#delayed.size === 0;
   }
 
   /** Whatever made it slow, or fail, is over. */
@@ -111,6 +116,7 @@ export class SimDisk extends FileTree {
     this.#strike = undefined;
     this.slownessMs = 1;
     this.flushMs = 0;
+    this.storeStallMs = 0;
     this.freeBytes = 1e12;
     this.nextError = undefined;
     this.isOutOfHandles = false;
@@ -143,6 +149,7 @@ export class SimDisk extends FileTree {
       const act = (): void => {
         if (isDone) return;
         isDone = true;
+        this.#delayed.delete(act);
         forget();
         try {
           const error = this.nextError;
@@ -154,14 +161,16 @@ export class SimDisk extends FileTree {
         }
       };
       const start = (): void => {
-        const flushMs = isSync ? this.flushMs : 0;
-        const durationMs = this.#dice.below(1000 * this.slownessMs) / 1000 + flushMs;
+        const extraMs = (isSync ? this.flushMs : 0) + (kind === 'store' ? this.storeStallMs : 0);
+        const durationMs = this.#dice.below(1000 * this.slownessMs) / 1000 + extraMs;
+        if (extraMs > 0 && life.isAlive) this.#delayed.add(act);
         this.#begun(life, durationMs, kind === 'names');
         life.later(durationMs, act);
       };
       const forget = life.atEnd(() => {
         if (!isDone && this.#dice.chance(50)) interrupt(interrupted);
         isDone = true;
+        this.#delayed.delete(act);
       });
       if (this.#hangs === undefined || (this.#hangsOnlyWal && kind !== 'WAL')) start();
       else void this.#hangs.then(() => life.later(0, start));
