@@ -15,6 +15,7 @@ import { RECOVERY_FAULTS, recoveryWeights } from './recovery/faults.js';
 import type { Step } from './scenario.js';
 import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
+import { UNWELL_FAULTS } from './unwell/faults.js';
 import { WITNESS_FAULTS, WITNESS_WEIGHTS } from './witness-faults.js';
 
 /** A step lasts at most so much longer for a fault that has not come about. */
@@ -435,6 +436,7 @@ const FAULTS = {
     },
   },
   ...KV_FAULTS,
+  ...UNWELL_FAULTS,
   'nothing happens': { weight: 5, strike() {} },
 } satisfies Readonly<Record<string, Fault>>;
 
@@ -474,7 +476,7 @@ const WITNESS_PERCENT = 40;
 export function strike(
   simulation: Simulation,
   dice: Dice,
-  given?: Step,
+  given?: Partial<Step>,
   label = '',
 ): Pick<Step, 'fault' | 'machine'> & {
   readonly struck: Promise<void> | undefined;

@@ -43,16 +43,15 @@ export async function simulate(plan: Plan): Promise<Outcome> {
     // Only the operator of disasters copes with faults while the cluster grows.
     const mustGrow = simulation.has('grown') && !scenario.hasDisasters;
     if (new Dice(seed).chance(80) || mustGrow) await simulation.recover();
-    for (let index = 0; index < (scenario.script?.length ?? scenario.steps); index++) {
-      const given = scenario.script?.[index];
-      const number = given?.number ?? index;
+    for (const given of scenario.script ?? stepsOf(scenario)) {
+      const { number } = given;
       // Each has its own chances, so that it stays what it is without the others.
       const own = new Dice(seed * 101 + number);
       if (without?.has(String(number))) continue;
       parts.push(String(number));
       const { fault, machine, struck } = strike(simulation, own, given, `${number}. `);
       const drawnMs = own.exponential(scenario.stepMs);
-      const durationMs = given?.durationMs ?? drawnMs;
+      const durationMs = given.durationMs ?? drawnMs;
       script.push({ number, fault, machine, durationMs });
       await simulation.run(durationMs, struck);
     }
@@ -67,6 +66,16 @@ export async function simulate(plan: Plan): Promise<Outcome> {
   } finally {
     restoreLimits();
   }
+}
+
+/** What is known of a step before it is played. */
+type PlannedStep = Pick<Step, 'number'> & Partial<Step>;
+
+function stepsOf({ steps, extraStep }: Scenario): PlannedStep[] {
+  const drawn: PlannedStep[] = Array.from({ length: steps }, (_, number) => ({ number }));
+  if (extraStep === undefined) return drawn;
+  const { position, ...step } = extraStep;
+  return drawn.toSpliced(position, 0, { number: steps, ...step });
 }
 
 function limitsWithout(limits: Limits = {}, without?: ReadonlySet<string>): Limits {

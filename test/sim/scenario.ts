@@ -3,6 +3,7 @@ import { Dice } from '../support/dice.js';
 import { drawLimits, type Limits } from '../support/limits.js';
 import type { FaultName } from './faults.js';
 import { AFTERSHOCKS, SMALL_THEMES, THEMES } from './themes.js';
+import { UNWELL_FAULT_NAMES } from './unwell/faults.js';
 
 /** Who may use a cluster, beside those who write, and one who watches everything. */
 export const READERS = [
@@ -55,6 +56,8 @@ export interface Scenario {
   readonly steps: number;
   /** These steps are played, and none are drawn. */
   readonly script?: readonly Step[];
+  /** One more step, beside the drawn ones. So many of them come before it. */
+  readonly extraStep?: Pick<Step, 'fault' | 'durationMs'> & { readonly position: number };
   /** From one to the next. */
   readonly stepMs: Duration;
   /** What is wrong stays so for so long. */
@@ -112,6 +115,9 @@ const KV_PERCENT = 35;
 const LEASE_HOLDERS_PERCENT = 30;
 const WATCH_PERCENT = 30;
 const QUOTAS_PERCENT = 15;
+const UNWELL_PERCENT = 20;
+/** Streams time out after 5 s, and members leave service later still. */
+const UNWELL_STEP_MS = [200, 15_000] as const;
 /** Of the runs with small limits and the KV client, at least so many apply entries and stream ranges in several turns. */
 const LARGE_ENTRIES_PERCENT = 60;
 /** Of all its runs, at least so many have members that read from disk, and need a snapshot soon. */
@@ -132,6 +138,20 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  * wrong in a short one too, and many of these pass in the same time.
  */
 export function scenarioOf(seed: number, given: Bias = {}): Scenario {
+  const drawn = withoutExtraStep(seed, given);
+  // With dice of its own, so that all else stays as it was, and it meets every theme and feature.
+  const dice = new Dice(`${seed} unwell`);
+  const isFree = given.faults === undefined && given.steps === undefined;
+  if (!isFree || !dice.chance(UNWELL_PERCENT)) return drawn;
+  const extraStep = {
+    fault: dice.oneOf(UNWELL_FAULT_NAMES),
+    durationMs: dice.exponential(UNWELL_STEP_MS),
+    position: dice.below(drawn.steps + 1),
+  };
+  return { extraStep, ...drawn };
+}
+
+function withoutExtraStep(seed: number, given: Bias): Scenario {
   const bias = smallThemeOf(seed, given) ?? given;
   // A theme that is drawn loses its limits, since half of the seeds must keep production's.
   const drawn = { ...withoutUndo(seed, bias), limits: limitsOf(seed, bias) };
