@@ -463,6 +463,12 @@ export class SimMachine {
     this.#changes = changes;
   }
 
+  /** As SIGTERM in src/embed/start-server.ts: a leader hands over first. */
+  async handOverAndStop(): Promise<void> {
+    await this.server?.leadership.transferOnStop();
+    await this.stop();
+  }
+
   /** The process ends as it is told to. */
   async stop(): Promise<void> {
     const process = this.#process;
