@@ -7,7 +7,11 @@
 export type Severity = 'notice' | 'warning' | 'critical';
 
 /** Why a member is out of service. */
-export const DISK_TROUBLES = { full: 'its disk is full', slow: 'its disk is too slow' };
+export const DISK_TROUBLES = {
+  full: 'its disk is full',
+  slow: 'its disk is too slow',
+  link: 'its link to the leader passes no entries',
+};
 
 /** Names and severities are strings, because a later version may report new ones. */
 export interface Finding {

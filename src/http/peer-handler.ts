@@ -13,6 +13,8 @@ import {
   encodeStanding,
   encodeStateOffer,
   FACT_VIEWS,
+  LINK_PATH,
+  linkTestAnswer,
   type MemberFacts,
   PeerRequestError,
   questionOf,
@@ -52,6 +54,8 @@ export interface PeerServices {
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
   room(asksBack: boolean): RoomReport;
+  /** Another member tests its link. Returns whether this one could store entries. */
+  linkTested(): boolean;
   standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
@@ -105,6 +109,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/kvorum/room': kvorumAnswerer(({ url = '' }) =>
       JSON.stringify(services.room(url.endsWith(ASK_BACK))),
     ),
+    [LINK_PATH]: postAnswerer(async (body) => linkTestAnswer(body, services.linkTested())),
     [STANDING_PATH]: standingAnswerer(services),
     '/kvorum/replace-member': replaceAnswerer(services),
     '/kvorum/resize': postAnswerer((body) =>

@@ -30,6 +30,7 @@ export const PEER_ROUTES = {
   '/kvorum/reachable-members': 'anybody',
   '/kvorum/standing': 'anybody',
   '/kvorum/room': 'anybody',
+  '/kvorum/link': 'anybody',
   '/kvorum/check-state': 'anybody',
   '/kvorum/leases': 'anybody',
   '/raft': 'cluster',

@@ -8,6 +8,7 @@ import type { NodeId } from '../raft/index.js';
 import { PeerRequestError } from './errors.js';
 import { headerText, parseId } from './headers.js';
 import { integerField, objectFields, parseJson, stringList } from './json.js';
+import { LINK_PATH, linkTestBody } from './link-test.js';
 import { FACT_DECODERS, FACT_VIEWS, type FactName, type MemberFacts } from './member-facts.js';
 import type { PeerNetwork, PeerRequests } from './network.js';
 import { parsePeerUrl } from './peer-url.js';
@@ -148,6 +149,17 @@ export class ClusterQueries {
     const path = `/kvorum/room${asksBack ? ASK_BACK : ''}`;
     const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, path)));
     return text === undefined ? undefined : decodeRoomReport(text);
+  }
+
+  /** Resolves if a large message passes to the member and back. One that does not know the test proves only the way there. */
+  async testLink(urls: readonly string[]): Promise<{ canStore: boolean }> {
+    const body = linkTestBody();
+    const ask = async (url: string): Promise<{ canStore: boolean }> => {
+      const request = { method: 'POST', path: LINK_PATH, body, reuseConnection: true } as const;
+      const answer = await this.exchange(url, request);
+      return { canStore: answer.status === 404 || expectOk(answer).body[0] === 1 };
+    };
+    return await Promise.any(urls.map(ask));
   }
 
   /** Like {@link fact}, but in one request to a member of any version. */

@@ -13,6 +13,7 @@ export {
 export { NodePeerConnector, type PeerTls } from './connector.js';
 export { PeerRequestError, PeerUrlError } from './errors.js';
 export { type Call, callOf, parseId } from './headers.js';
+export { LINK_PATH, linkTestAnswer } from './link-test.js';
 export {
   encodeFacts,
   FACT_VIEWS,

@@ -13,7 +13,7 @@ export interface RoomReport {
   readonly snapshotBytes: number;
   /** kvorum 0.4 does not say, and never is. */
   readonly isOutOfService: boolean;
-  /** It is out of service because its disk is slow, not for lack of room. */
+  /** It is out of service, but not for lack of room. */
   readonly isSlow: boolean;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;

@@ -1,5 +1,6 @@
 import { invariant } from '../base/invariant.js';
 import type { RaftCore } from './core.js';
+import { durableIndexOf } from './extensions.js';
 import { createMessage } from './messages.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
 import { type EntryId, type Message, MessageType, type NodeId, RaftState } from './types.js';
@@ -13,10 +14,10 @@ import { type EntryId, type Message, MessageType, type NodeId, RaftState } from 
 // The leader.
 
 /** A follower understands announcements if it sends its durable index along. etcd and kvorum up to 0.3.0 do not. */
-export function noteFollower(core: RaftCore, { from, index }: Message): Progress | undefined {
-  const progress = from === core.id ? undefined : core.tracker.get(from);
+export function noteFollower(core: RaftCore, message: Message): Progress | undefined {
+  const progress = message.from === core.id ? undefined : core.tracker.get(message.from);
   if (progress !== undefined)
-    progress.knowsAnnouncements = index > 0 && core.options.followerCommits;
+    progress.knowsAnnouncements = durableIndexOf(message) > 0 && core.options.followerCommits;
   return progress;
 }
 
@@ -77,7 +78,7 @@ export function visibleIndex(core: RaftCore, durableOf?: (id: NodeId) => number)
 // The follower.
 
 /** What this member sends along with its own proposals, read requests and heartbeat responses. */
-export function durableStamp({ options, log }: RaftCore): number {
+export function ownDurableIndex({ options, log }: RaftCore): number {
   return options.followerCommits ? log.unstable.offset - 1 : 0;
 }
 

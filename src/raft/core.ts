@@ -54,8 +54,6 @@ export class RaftCore {
   electionElapsed = 0;
   /** False while this member could not work as the leader. It may still vote. */
   mayCampaign = true;
-  /** See `RawNode.reportStarved`. */
-  isStarved = false;
   /** Only in a configuration of two voters that has a witness. */
   witness: WitnessState | undefined;
 

@@ -1,11 +1,18 @@
-import { durableStamp, handleAnnouncement } from './announcements.js';
+import { handleAnnouncement, ownDurableIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { Campaign, handleVoteResponse, startElection } from './election.js';
 import { ProposalDroppedError, RaftInvariantError } from './errors.js';
 import { logAsEtcd } from './etcd-lines.js';
+import {
+  durableIndexOf,
+  forwarded,
+  heartbeatResponse,
+  leaderCommitOf,
+  stampTermOf,
+} from './extensions.js';
 import { restoreConfState } from './membership.js';
 import { ReadOnlyOption } from './options.js';
-import { receiptOf } from './receipts.js';
+import { ownReceipt } from './receipts.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { becomeFollower } from './transitions.js';
 import {
@@ -59,7 +66,7 @@ export function stepFollower(core: RaftCore, message: Message): void {
       forwardToLeader(core, message);
       break;
     case MessageType.readIndex:
-      forwardToLeader(core, message, readStamp(core, message));
+      forwardToLeader(core, message, readerTerm(core, message));
       break;
     case MessageType.forgetLeader:
       forgetLeader(core);
@@ -82,24 +89,20 @@ function forwardProposal(core: RaftCore, message: Message): void {
   forwardToLeader(core, message);
 }
 
-/**
- * A member stamps its own read request with its term, which can save the leader a round of heartbeats. It
- * cannot speak for the term of another member. The stamp travels in `logTerm`, because the request must
- * survive a change of leader, and an etcd panics when it has to forward one that has a `term`.
- */
-function readStamp(core: RaftCore, request: Message): number {
+/** Its term can save the leader a round of heartbeats. A member cannot speak for the term of another one. */
+function readerTerm(core: RaftCore, request: Message): number {
   return core.options.fewerMessages && request.from === NO_NODE ? core.term : 0;
 }
 
-function forwardToLeader(core: RaftCore, message: Message, logTerm = 0): void {
+function forwardToLeader(core: RaftCore, message: Message, term = 0): void {
   if (core.leader === NO_NODE) {
     core.logger.info('no leader; message dropped', { term: core.term, type: message.type });
     return;
   }
   const from = message.from === NO_NODE ? core.id : message.from;
   const isOwnRequest = from === core.id && message.type !== MessageType.transferLeader;
-  const index = isOwnRequest ? durableStamp(core) : message.index;
-  core.send({ ...message, to: core.leader, from, logTerm, index });
+  const durableIndex = isOwnRequest ? ownDurableIndex(core) : durableIndexOf(message);
+  core.send(forwarded(message, { from, to: core.leader }, durableIndex, term));
 }
 
 /** Lets this member vote at once without changing its term. Used when the leader is known to be dead. */
@@ -218,21 +221,12 @@ function acknowledge(core: RaftCore, to: NodeId, index: number): void {
 }
 
 function handleHeartbeat(core: RaftCore, message: Message): void {
-  const { from, commit, context, logTerm, index } = message;
-  core.log.commitTo(commit);
-  core.leaderCommit = Math.max(core.leaderCommit, index);
-  core.leaderHonoursStamps = logTerm === core.term;
+  core.log.commitTo(message.commit);
+  core.leaderCommit = Math.max(core.leaderCommit, leaderCommitOf(message));
+  core.leaderHonoursStamps = stampTermOf(message) === core.term;
   // A leader that misses an acknowledgement asks again after this response, with an empty append.
   core.acknowledgedIndex = 0;
-  core.send({
-    type: MessageType.heartbeatResponse,
-    to: from,
-    context,
-    index: durableStamp(core),
-    commit: receiptOf(core),
-    // etcd and kvorum up to 0.4.0 neither set nor read this field of a heartbeat response.
-    reject: core.isStarved,
-  });
+  core.send(heartbeatResponse(message, ownDurableIndex(core), ownReceipt(core)));
 }
 
 function handleSnapshot(core: RaftCore, message: Message): void {

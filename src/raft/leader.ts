@@ -2,6 +2,7 @@ import { announce, noteBeat, noteFollower, noteProposal } from './announcements.
 import type { RaftCore } from './core.js';
 import { ProposalDroppedError } from './errors.js';
 import { logAsEtcd } from './etcd-lines.js';
+import { durableIndexOf } from './extensions.js';
 import { confChangeRefusal } from './membership.js';
 import {
   handleReadIndex,
@@ -203,7 +204,6 @@ function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: M
   heardFrom(core, progress);
   noteFollower(core, response);
   handleReceipt(core, progress, response);
-  progress.isStarved = response.reject;
   progress.appendPaused = false;
   // A probed follower gets an append even if it lacks no entries: its response ends the probe.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {
@@ -211,7 +211,7 @@ function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: M
   }
   // A follower whose disk hangs sends no acknowledgement that would do this.
   if (progress.received > progress.match) while (maybeSendAppend(core, progress, false)) {}
-  core.readOnly.acknowledge(progress.id, response.context, response.index);
+  core.readOnly.acknowledge(progress.id, response.context, durableIndexOf(response));
   releaseConfirmedReads(core);
   lowerProvisionalReads(core);
 }
@@ -257,6 +257,12 @@ function transferLeader(core: RaftCore, target: Progress): void {
     sendTimeoutNow(core, target);
     logAsEtcd(core, `sends MsgTimeoutNow to ${to} immediately as ${to} already has up-to-date log`);
   } else sendAppend(core, target);
+}
+
+/** Lets the target of the transfer campaign without the end of the log. That is safe, as any election is. */
+export function forceTransfer(core: RaftCore): void {
+  const target = core.tracker.get(core.leadTransferee);
+  if (target !== undefined && target.match < core.log.lastIndex()) sendTimeoutNow(core, target);
 }
 
 function sendTimeoutNow(core: RaftCore, target: Progress): void {

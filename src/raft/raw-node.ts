@@ -15,6 +15,7 @@ import {
   RaftInvariantError,
 } from './errors.js';
 import { newEntriesOf } from './follower.js';
+import { forceTransfer } from './leader.js';
 import { applyConfChange } from './membership.js';
 import {
   createMessage,
@@ -31,7 +32,7 @@ import {
   storageApply,
   storageApplyResponse,
 } from './ready.js';
-import { reachableIndex, resumeAppends } from './replication.js';
+import { resumeAppends } from './replication.js';
 import { type BasicStatus, basicStatus, type Status, status } from './status.js';
 import { step, tick } from './step.js';
 import { ProgressState } from './tracker/progress.js';
@@ -236,11 +237,6 @@ export class RawNode {
     this.#core.mayCampaign = mayCampaign;
   }
 
-  /** Sets whether this follower waits for committed entries that it could store. Its heartbeat responses pass that on. */
-  reportStarved(isStarved: boolean): void {
-    this.#core.isStarved = isStarved;
-  }
-
   /** Gives up the leadership without a successor. The others elect a new leader when the heartbeats stop. */
   stepDown(): void {
     const core = this.#core;
@@ -299,9 +295,13 @@ export class RawNode {
     this.#step({ type: MessageType.readIndex, entries: [entry] });
   }
 
-  /** Asks the leader (this or another member) to transfer its leadership to `transferee`. */
-  transferLeader(transferee: NodeId): void {
+  /**
+   * Asks the leader (this or another member) to transfer its leadership to `transferee`. If this member leads, `isForced` does
+   * not wait until that has the whole log.
+   */
+  transferLeader(transferee: NodeId, isForced = false): void {
     this.#step({ type: MessageType.transferLeader, from: transferee });
+    if (isForced && this.isLeader) forceTransfer(this.#core);
   }
 
   /** Lets a follower vote at once, although it has recently heard from its leader. */
@@ -459,11 +459,6 @@ export class RawNode {
    */
   get visibleIndex(): number {
     return visibleIndex(this.#core);
-  }
-
-  /** On the leader, how far the others could commit under another one. */
-  reachableIndex(isSnapshotHeldUp: (id: NodeId) => boolean): number {
-    return reachableIndex(this.#core, isSnapshotHeldUp);
   }
 
   /** The entries from `first` to `last`, which must exist; none if they are compacted. */

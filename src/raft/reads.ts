@@ -1,5 +1,6 @@
 import { visibleIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
+import { durableIndexOf, readerTermOf } from './extensions.js';
 import { ReadOnlyOption } from './options.js';
 import type { PendingRead } from './read-only.js';
 import { broadcastHeartbeat } from './replication.js';
@@ -60,7 +61,7 @@ export function lowerProvisionalReads(core: RaftCore): void {
 }
 
 function startRead(core: RaftCore, request: Message): void {
-  const index = visibleIndex(core, (id) => (id === request.from ? request.index : 0));
+  const index = visibleIndex(core, (id) => (id === request.from ? durableIndexOf(request) : 0));
   const read = { request, index, number: core.readOnly.nextNumber() };
   const leased = core.options.readOnlyOption === ReadOnlyOption.leaseBased && !core.leaseBroken;
   // The only voter needs no confirmation, because no other member can be elected.
@@ -79,11 +80,12 @@ function startRead(core: RaftCore, request: Message): void {
 }
 
 /**
- * A request that is stamped with this term shows what a heartbeat response would show: its sender was still
+ * A request that names this term shows what a heartbeat response would show: its sender was still
  * in this term after the read began. It says nothing about other reads, which may have begun later.
  */
-function confirmsItself(core: RaftCore, { from, logTerm }: Message): boolean {
-  if (logTerm !== core.term || !core.options.fewerMessages) return false;
+function confirmsItself(core: RaftCore, request: Message): boolean {
+  const { from } = request;
+  if (readerTermOf(request) !== core.term || !core.options.fewerMessages) return false;
   // Any other follower may need the heartbeat to get the entries for which its read will wait.
   const isReplicating = core.tracker.get(from)?.state === ProgressState.replicate;
   return isReplicating && core.tracker.isQuorumOfTwo(core.id, from);
@@ -95,7 +97,7 @@ function answerConfirmed(core: RaftCore, read: PendingRead): void {
   const { provisional } = core.readOnly;
   if (index <= core.log.committed || provisional.length >= core.options.maxPendingReads) return;
   // etcd and kvorum up to 0.3.0 have no use for a second answer.
-  if (request.from === NO_NODE || request.index > 0) provisional.push(read);
+  if (request.from === NO_NODE || durableIndexOf(request) > 0) provisional.push(read);
 }
 
 function answer(core: RaftCore, request: Message, index: number): void {

@@ -1,4 +1,5 @@
 import type { RaftCore } from './core.js';
+import { receiptOf } from './extensions.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
 import type { Message } from './types.js';
 
@@ -8,16 +9,12 @@ import type { Message } from './types.js';
  * so it decides only what is sent next, and never what is committed.
  */
 
-/** For the field `commit` of a heartbeat response, which etcd and kvorum up to 0.4.0 neither set nor read. */
-export function receiptOf({ options, matchedIndex }: RaftCore): number {
+export function ownReceipt({ options, matchedIndex }: RaftCore): number {
   return options.appliesAhead ? matchedIndex : 0;
 }
 
-export function handleReceipt(
-  core: RaftCore,
-  progress: Progress,
-  { commit: index }: Message,
-): void {
+export function handleReceipt(core: RaftCore, progress: Progress, response: Message): void {
+  const index = receiptOf(response);
   if (!core.options.appliesAhead || index > core.log.lastIndex()) return;
   // The follower has restarted. Without this probe the leader would go back to `match`, which may still be 0.
   const isTakenBack = index < progress.received && progress.match < progress.received;

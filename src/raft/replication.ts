@@ -1,9 +1,9 @@
 import type { RaftCore } from './core.js';
 import { payloadsSizeBytes } from './entry-size.js';
-import { jointCommittedIndex } from './quorum/joint.js';
+import { heartbeat } from './extensions.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
-import { type Entry, formatNodeId, isEmptySnapshot, MessageType, type NodeId } from './types.js';
+import { type Entry, formatNodeId, isEmptySnapshot, MessageType } from './types.js';
 import { committableAlone } from './witness/quorum.js';
 
 /** The messages that a leader sends: appends, snapshots, heartbeats (Raft paper §5.3, §7). */
@@ -111,15 +111,14 @@ export function broadcastCommit(core: RaftCore): void {
 /** Sends a heartbeat with the number of the newest waiting read to every follower. */
 export function broadcastHeartbeat(core: RaftCore): void {
   const context = core.readOnly.heartbeatContext();
-  // etcd and kvorum up to 0.4.0 neither set nor read these fields of a heartbeat.
-  const logTerm = core.options.stampsProposals ? core.term : 0;
+  const stampTerm = core.options.stampsProposals ? core.term : 0;
   // A follower that waits for a snapshot gets no append that would show how far behind it is.
-  const index = core.options.appliesAhead ? core.log.committed : 0;
+  const leaderCommit = core.options.appliesAhead ? core.log.committed : 0;
   for (const progress of core.tracker.ordered) {
     if (progress.id === core.id) continue;
     // A follower must not commit beyond the index up to which its log is known to match.
     const commit = Math.min(progress.match, core.log.committed);
-    core.send({ type: MessageType.heartbeat, to: progress.id, commit, context, logTerm, index });
+    core.send(heartbeat({ to: progress.id, commit, context }, stampTerm, leaderCommit));
     progress.sentCommit(commit);
   }
 }
@@ -131,21 +130,4 @@ export function broadcastHeartbeat(core: RaftCore): void {
 export function maybeCommit(core: RaftCore): boolean {
   const index = Math.max(core.tracker.committedIndex(), committableAlone(core));
   return core.log.maybeCommit(index, core.term);
-}
-
-/**
- * How far the followers could commit under another leader. One that waits only for this leader's disk, for a snapshot or
- * for evicted entries, would get the whole log. One that is silent, or has entries that are not on its disk, does not count.
- */
-export function reachableIndex(core: RaftCore, isSnapshotHeldUp: (id: NodeId) => boolean): number {
-  const { log, tracker } = core;
-  return jointCommittedIndex(tracker.voters, (id) => {
-    const progress = id === core.id ? undefined : tracker.get(id);
-    if (progress === undefined || !progress.recentActive) return 0;
-    const { state, next, match, received, isStarved } = progress;
-    const isHeldUp =
-      state === ProgressState.snapshot ? isSnapshotHeldUp(id) : next < log.firstIndex();
-    if (isStarved && isHeldUp) return log.lastIndex();
-    return received > match ? 0 : match;
-  });
 }

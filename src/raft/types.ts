@@ -113,7 +113,7 @@ export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 /**
  * A message between members, or between a member and its storage. The type determines which fields are used;
- * the others are 0, false or empty.
+ * the others are 0, false or empty. `extensions.ts` has those that only kvorum uses.
  */
 export interface Message {
   readonly type: MessageType;

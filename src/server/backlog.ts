@@ -1,8 +1,9 @@
 import type { Backend } from '../storage/backend/index.js';
-import type { MemberMetrics } from './metrics.js';
-import { diskHangs } from './replication/disk-monitor.js';
+import type { Health } from './leadership/health.js';
+import type { DiskMonitor } from './replication/disk-monitor.js';
 import type { RaftDriver } from './replication/raft-driver.js';
-import { LEAVING_MS, type ServicePhase, type ServiceState } from './service-state.js';
+import { Wait } from './replication/wait.js';
+import { type Fitness, LEAVING_MS, type ServiceState } from './service-state.js';
 
 /** A member leaves so long before its memory would be full, so that the calls under way are still answered. */
 const LOOKAHEAD_MS = 2 * LEAVING_MS;
@@ -16,35 +17,20 @@ export interface BacklogOptions {
 }
 
 export interface BacklogDependencies {
-  readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedShare'>;
-  readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
-  readonly service: Pick<ServiceState, 'set' | 'hasCaughtUp'>;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'node' | 'lastIndex' | 'aheadShare'>;
-}
-
-/** Counts the ticks for which an entry is waited for. When it is reached, the newest one takes its place. */
-class Wait {
-  #index = 0;
-  #ticks = 0;
-
-  tick(reachedIndex: number, newestIndex: number, counts: boolean): number {
-    // A new leader may have shortened the log.
-    if (reachedIndex >= Math.min(this.#index, newestIndex)) {
-      this.#index = newestIndex;
-      this.#ticks = 0;
-    } else if (counts) this.#ticks++;
-    return this.#ticks;
-  }
+  readonly backend: Pick<Backend, 'consistentIndex' | 'flushedIndex' | 'unflushedShare'>;
+  readonly disk: Pick<DiskMonitor, 'hangs' | 'isBusy'>;
+  readonly health: Pick<Health, 'servedIndex' | 'isCutOff'>;
+  readonly service: Pick<ServiceState, 'report' | 'tick'>;
+  readonly driver: Pick<RaftDriver, 'node' | 'lastIndex' | 'aheadShare'>;
 }
 
 /**
- * A member serves from memory what its disk has not taken yet. It leaves service when both of these hold:
+ * Whether this member can follow the others. Leaving service cuts watches, and clients that know only this member. So it
+ * happens only when a quorum has done without it for the time limit of a request, and not for a stall through which an etcd
+ * would only be slow.
  *
- * - That memory will soon be used up at the present pace, or committed entries cannot be applied while the disk hangs.
- * - The disk has kept a committed entry waiting for the time limit of a request. Leaving cuts watches, and clients that
- *   know only this member. So it does not happen for a stall through which an etcd would only be slow.
- *
- * It returns when half of the memory is free and it has caught up.
+ * A member serves from memory what its disk has not taken yet. So a slow disk counts only when that memory will soon be used up
+ * at the present pace, or when committed entries cannot be applied while it hangs. Half of the memory must be free for the return.
  */
 export class Backlog {
   /** Entries are not applied, and the disk hangs. */
@@ -57,40 +43,41 @@ export class Backlog {
   readonly #forApplying = new Wait();
   /** One for each tick of the last {@link LOOKAHEAD_MS}. */
   readonly #samples: { readonly share: number; readonly commitIndex: number }[] = [];
-  #phase: ServicePhase = 'serving';
-  #leavingMs = 0;
+  #cutOffTicks = 0;
 
   constructor(options: BacklogOptions, dependencies: BacklogDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
 
-  tick(isWriteSlow: boolean): void {
-    const { driver, backend, metrics, service } = this.#dependencies;
-    const { tickMs, electionTicks, timeoutMs } = this.#options;
-    const { lastIndex } = driver;
-    const { knownCommitIndex, reportedIndex } = driver.node;
+  tick(): void {
+    const { driver, backend, disk, health, service } = this.#dependencies;
+    const { isLeader, knownCommitIndex, reportedIndex } = driver.node;
+    const { servedIndex, isCutOff } = health;
+    const hasQuorum = servedIndex !== undefined;
+    service.tick(this.#options, isLeader ? 'leader' : `${hasQuorum ? 'with' : 'without'} a quorum`);
+
     const appliedIndex = backend.consistentIndex;
+    const newestIndex = Math.max(knownCommitIndex, driver.lastIndex);
+    const stalledTicks = this.#forApplying.tick(appliedIndex, newestIndex);
+    this.isStalled = disk.hangs && stalledTicks >= this.#options.electionTicks;
+    const isStuck = this.isStalled && appliedIndex < knownCommitIndex;
     const share = Math.max(driver.aheadShare, backend.unflushedShare);
     const isNearlyFull = this.#fillsSoon(share, knownCommitIndex);
+    const storedIndex = Math.min(reportedIndex, backend.flushedIndex);
+    const isBusy = hasQuorum && (disk.isBusy || isNearlyFull);
+    const waitedTicks = this.#forDisk.tick(storedIndex, servedIndex ?? newestIndex, isBusy);
+    const isUnwell = isStuck || share >= RETURNING_SHARE;
+    service.report('slow', this.#fitness(isNearlyFull || isStuck ? waitedTicks : 0, isUnwell));
 
-    const newestIndex = Math.max(knownCommitIndex, lastIndex);
-    const stalledTicks = this.#forApplying.tick(appliedIndex, newestIndex, true);
-    this.isStalled = diskHangs(metrics) && stalledTicks >= electionTicks;
-    const isStuck = this.isStalled && appliedIndex < knownCommitIndex;
+    this.#cutOffTicks = isCutOff ? this.#cutOffTicks + Number(hasQuorum) : 0;
+    service.report('link', this.#fitness(this.#cutOffTicks, isCutOff));
+  }
 
-    const isBusy = isWriteSlow || isNearlyFull;
-    const waitedMs = tickMs * this.#forDisk.tick(reportedIndex, knownCommitIndex, isBusy);
-    const isOverdue = Math.max(waitedMs, metrics.storeHungMs) >= timeoutMs;
-
-    const mayReturn = this.#phase === 'out' && share < RETURNING_SHARE && !isStuck;
-    const hasCaughtUp = service.hasCaughtUp(mayReturn, 'slow');
-    this.#leavingMs = this.#phase === 'leaving' ? this.#leavingMs + tickMs : 0;
-    if (driver.isLeader || hasCaughtUp) this.#phase = 'serving';
-    else if (this.#leavingMs >= LEAVING_MS) this.#phase = 'out';
-    else if (this.#phase === 'serving' && this.hasClients && isOverdue && (isNearlyFull || isStuck))
-      this.#phase = 'leaving';
-    service.set(this.#phase, 'slow');
+  #fitness(leftBehindTicks: number, isUnwell: boolean): Fitness {
+    const { tickMs, timeoutMs } = this.#options;
+    if (this.hasClients && leftBehindTicks * tickMs >= timeoutMs) return 'cannot follow';
+    return isUnwell ? 'unwell' : 'follows';
   }
 
   /** Where nothing is committed, no other member could do better. */

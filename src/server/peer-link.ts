@@ -4,7 +4,13 @@ import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
 import type { TimelineLabel } from '../base/timeline.js';
 import type { Cluster, Member } from '../membership/index.js';
-import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
+import type {
+  ClusterQueries,
+  ListedMember,
+  PeerNetwork,
+  PeerStatistics,
+  RaftTransport,
+} from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
@@ -36,6 +42,7 @@ export interface PeerLinkDependencies {
   readonly incoming: IncomingSnapshots;
   readonly holds: LogHolds;
   readonly formats: PeerFormats;
+  readonly queries: Pick<ClusterQueries, 'testLink'>;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
   /** See {@link OutgoingSnapshots}. */
@@ -58,6 +65,12 @@ export interface MessageGuard {
   identify(id: NodeId): Promise<void>;
 }
 
+/** Sends and reads the reports that travel with heartbeats and their responses. */
+export interface HeartbeatRider {
+  sending(message: Message): Message;
+  received(message: Message): void;
+}
+
 export interface RemovalListener {
   /** This member reports that the local one was removed from the cluster. */
   removedBy(id: NodeId): void;
@@ -74,6 +87,9 @@ export class PeerLink {
   readonly #outgoing: OutgoingSnapshots;
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
+  readonly #snapshotBytes = new Map<NodeId, number>();
+  #storingCount = 0;
+  #health: HeartbeatRider | undefined;
   #takesPart = false;
   #guard: MessageGuard | undefined;
   #removals: RemovalListener | undefined;
@@ -111,6 +127,11 @@ export class PeerLink {
       holds: dependencies.holds,
       formats: dependencies.formats,
       roomOf: dependencies.roomOf,
+      testLink: (id) =>
+        dependencies.queries.testLink(cluster.member(id)?.peerUrls ?? []).then(
+          () => true,
+          () => false,
+        ),
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
         this.sentSnapshots.ended(id, succeeded);
@@ -126,7 +147,8 @@ export class PeerLink {
   }
 
   /** Starts sending and receiving. Messages that arrive earlier are dropped, as if they were lost. */
-  start(): void {
+  start(health: HeartbeatRider): void {
+    this.#health = health;
     this.#takesPart = true;
   }
 
@@ -136,19 +158,24 @@ export class PeerLink {
 
   /** Sends Raft's messages to other members. */
   send(messages: readonly Message[]): void {
-    let others: Message[] | undefined;
+    const others: Message[] = [];
     for (const message of messages) {
-      if (message.type !== MessageType.snapshot) continue;
-      others ??= messages.filter(({ type }) => type !== MessageType.snapshot);
-      this.sentSnapshots.began(message.to);
-      this.#outgoing.send(message);
+      if (message.type === MessageType.snapshot) {
+        this.sentSnapshots.began(message.to);
+        this.#outgoing.send(message);
+      } else others.push((isHeartbeat(message) && this.#health?.sending(message)) || message);
     }
-    this.#transport.send(others ?? messages);
+    this.#transport.send(others);
   }
 
-  /** See {@link OutgoingSnapshots.isHeldUp}. */
-  isSnapshotHeldUp(id: NodeId): boolean {
-    return this.#outgoing.isHeldUp(id);
+  /** Grows while a large message or a snapshot of that member is arriving. */
+  partialBytesFrom(id: NodeId): number {
+    return (this.#transport.statistics(id)?.partialBytes ?? 0) + (this.#snapshotBytes.get(id) ?? 0);
+  }
+
+  /** A snapshot that has arrived, or a piece of one, waits for this member. */
+  get isStoringSnapshot(): boolean {
+    return this.#storingCount > 0;
   }
 
   #receive(messages: readonly Message[]): void {
@@ -159,6 +186,7 @@ export class PeerLink {
   deliver(messages: readonly Message[]): void {
     const { driver, incoming } = this.#dependencies;
     if (!this.#takesPart || messages.length === 0) return;
+    for (const message of messages) if (isHeartbeat(message)) this.#health?.received(message);
     driver.receive(messages);
     for (const { type, snapshot } of messages) {
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
@@ -168,16 +196,38 @@ export class PeerLink {
   }
 
   async #save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
-    const { from } = message;
+    const { from, snapshot } = message;
     if (this.#takesPart && (await this.#guard?.admitSnapshot(message)) === false)
       throw new Error("the sender is not known to be on this member's timeline");
     this.receivedSnapshots.began(from);
     let isSaved = false;
+    this.#storingCount++;
     try {
-      await saveDatabase(this.#dependencies.incoming, message, database);
+      if (snapshot === undefined) throw new Error('a snapshot message without a snapshot');
+      await this.#dependencies.incoming.save(snapshot.metadata, this.#counted(from, database));
       isSaved = true;
     } finally {
+      this.#storingCount--;
+      this.#snapshotBytes.delete(from);
       this.receivedSnapshots.ended(from, isSaved);
+    }
+  }
+
+  /** While it waits for the next piece, it is the link's turn. */
+  async *#counted(from: NodeId, database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    this.#storingCount--;
+    try {
+      for await (const piece of database) {
+        this.#snapshotBytes.set(from, (this.#snapshotBytes.get(from) ?? 0) + piece.length);
+        this.#storingCount++;
+        try {
+          yield piece;
+        } finally {
+          this.#storingCount--;
+        }
+      }
+    } finally {
+      this.#storingCount++;
     }
   }
 
@@ -276,11 +326,5 @@ export class PeerLink {
   }
 }
 
-async function saveDatabase(
-  incoming: IncomingSnapshots,
-  { snapshot }: Message,
-  database: AsyncIterable<Buffer>,
-): Promise<void> {
-  if (snapshot === undefined) throw new Error('a snapshot message without a snapshot');
-  await incoming.save(snapshot.metadata, database);
-}
+const isHeartbeat = ({ type }: Message): boolean =>
+  type === MessageType.heartbeat || type === MessageType.heartbeatResponse;

@@ -15,6 +15,8 @@ import {
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
 import { Backlog } from './backlog.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './errors.js';
+import { Health } from './leadership/health.js';
+import { Leadership } from './leadership/leadership.js';
 import type { MemberData } from './member-data.js';
 import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
@@ -23,11 +25,7 @@ import { PeerLink } from './peer-link.js';
 import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
 import { Admission } from './replication/admission.js';
 import type { DiskLog } from './replication/disk-log.js';
-import {
-  DiskMonitor,
-  ELECTION_TIMEOUTS_PER_TRANSFER,
-  successorsOf,
-} from './replication/disk-monitor.js';
+import { DiskMonitor } from './replication/disk-monitor.js';
 import { HeartbeatMonitor } from './replication/heartbeat-monitor.js';
 import { LeaderLoss } from './replication/leader-loss.js';
 import { LinearizableReads } from './replication/linearizable-reads.js';
@@ -35,8 +33,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { Starvation } from './replication/starvation.js';
-import { type ServiceCause, ServiceState } from './service-state.js';
+import { SERVICE_CAUSES, type ServiceCause, ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
 import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
@@ -96,6 +93,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly backlog: Backlog;
   readonly space: SpaceMonitor;
   readonly service: ServiceState;
+  readonly health: Health;
+  readonly leadership: Leadership;
   readonly #peerRooms: PeerRooms;
   readonly #admission: Admission;
   readonly #options: ServerOptions;
@@ -112,7 +111,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   /** The last term in which this member became leader and took over. */
   #ledTerm = 0;
   #loggedLeader = NO_NODE;
-  #handedOverMs = -Infinity;
 
   constructor(
     options: ServerOptions,
@@ -179,7 +177,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const snapshots = this.#snapshots;
     this.service = service;
     this.#peerRooms = others;
-    this.space = new SpaceMonitor(options.maxWals, {
+    const space = new SpaceMonitor(options.maxWals, {
       ...parts,
       room,
       others,
@@ -187,20 +185,18 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       service,
       owner: this,
     });
-    const admission = new Admission(MAX_WAITING_BYTES, { ...parts, room, space: this.space });
+    const admission = new Admission(MAX_WAITING_BYTES, { ...parts, room, space });
+    this.space = space;
     this.#admission = admission;
     this.proposals = this.#createProposals(admission);
-    const timing = { memberId, tickMs, electionTicks, timeoutMs: requestTimeoutMs(options) };
-    const backlog = new Backlog(timing, { backend, metrics, service, driver });
-    this.backlog = backlog;
-    const starvation = new Starvation(electionTicks, { ...parts, room });
-    this.#diskMonitor = new DiskMonitor(timing, {
-      ...parts,
-      clock: scope,
-      backlog,
-      starvation,
-      peers,
-    });
+    const timeoutMs = requestTimeoutMs(options);
+    const timing = { memberId, tickMs, electionTicks, timeoutMs, priority: options.leaderPriority };
+    const disk = new DiskMonitor(timing, parts);
+    const health = new Health(timing, { ...parts, peers, disk, space, service, others });
+    this.#diskMonitor = disk;
+    this.health = health;
+    this.backlog = new Backlog(timing, { backend, disk, health, service, driver });
+    this.leadership = new Leadership(timing, { ...parts, health, room });
     this.#heartbeatMonitor = new HeartbeatMonitor(
       { tickMs },
       { clock: scope, logger: this.#logger, driver, cluster, metrics },
@@ -238,6 +234,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         holds,
         leaderLoss: this.#leaderLoss,
         formats,
+        queries,
         roomOf: (id) =>
           this.#peerRooms.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
       },
@@ -311,6 +308,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   outOfServiceCause(id: bigint): ServiceCause | undefined {
     if (id === this.#data.log.memberId) return this.service.cause;
+    const told = this.health.of(id)?.outOfServiceCause;
+    if (told) return SERVICE_CAUSES.find((cause) => cause === told) ?? 'slow';
     const report = this.#peerRooms.all.find((other) => other.id === id && other.isOutOfService);
     return report && (report.isSlow ? 'slow' : 'full');
   }
@@ -329,7 +328,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   /** Starts to participate in the cluster. */
   start(): void {
     const { log, state } = this.#data;
-    this.peers.start();
+    this.peers.start(this.health);
     this.peers.addRemotes(log.remotes);
     this.peers.setPeers(state.cluster.members());
     // A joining member connects to them, too: if it was removed meanwhile, it would not learn that
@@ -337,12 +336,21 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     for (const { id, peerUrls } of log.remotes) this.peers.addPeer(id, peerUrls);
     this.#snapshots.start();
     this.#useWitness();
+    // This comes before Raft's tick, whose heartbeats then carry the newest report.
+    this.#dependencies.scope.setInterval(() => this.#tick(), this.#options.tickMs);
     this.driver.start();
     this.space.start(state.alarms.has({ memberId: log.memberId, type: AlarmType.noSpace }));
-    this.#diskMonitor.start();
+    this.leadership.start();
     this.#heartbeatMonitor.start();
     this.campaignIfAlone();
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
+  }
+
+  #tick(): void {
+    this.#diskMonitor.tick();
+    this.health.tick();
+    this.backlog.tick();
+    this.leadership.tick();
   }
 
   /** Resolves when log and state are no longer in use. Close the scope first. */
@@ -447,21 +455,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   spaceMeasured(): void {
     this.#admission.retry();
     this.driver.process();
-  }
-
-  handOver(ids: readonly bigint[]): void {
-    const { log, state } = this.#data;
-    const nowMs = this.#dependencies.clock.nowMs();
-    const successor = successorsOf(log.memberId, state.cluster, this.driver).find((id) =>
-      ids.includes(id),
-    );
-    const pauseMs = ELECTION_TIMEOUTS_PER_TRANSFER * this.#electionTimeoutMs;
-    if (successor === undefined || nowMs < this.#handedOverMs + pauseMs) return;
-    this.#handedOverMs = nowMs;
-    this.#logger.warn('transferring the leadership, because the disk is short of space', {
-      'transferee-member-id': formatId(successor),
-    });
-    this.driver.transferLeader(successor);
   }
 
   // Events of the apply loop.

@@ -14,15 +14,14 @@ import type { Disk } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { MemberBackupSource } from './backup-source.js';
 import { REMOVED_TEXT } from './errors.js';
+import type { Leadership } from './leadership/leadership.js';
 import { MemberLeases } from './leases/index.js';
 import type { MemberData } from './member-data.js';
 import {
   ClusterSize,
   type ConfChangeOutcome,
-  Leadership,
   MembershipChanges,
   Mover,
-  PreferredLeader,
   PromotionAccess,
   PromotionForwarder,
   Replacements,
@@ -129,7 +128,6 @@ export class KvorumServer {
   /** Undefined without `--witness-url`. */
   readonly witness: Witness | undefined;
   readonly #witnessSwitch: WitnessSwitch;
-  readonly #preferredLeader: PreferredLeader;
   protected readonly publisher: Publisher;
   readonly #mover: Mover;
   readonly #versions: VersionMonitor;
@@ -227,15 +225,12 @@ export class KvorumServer {
 
     const localId = memberId;
     const forwarder = new PromotionForwarder(core);
-    // For a quorum or a new leader, a member that is out of service counts as stopped.
+    // For a quorum, a member that is out of service counts as stopped.
     const inService = {
       activeSinceMs: (id: bigint) =>
         this.raft.isOutOfService(id) ? undefined : peers.activeSinceMs(id),
     };
-    const leadership = new Leadership(
-      { localId, tickMs, electionTimeoutMs, timeoutMs },
-      { ...core, peers: inService },
-    );
+    const { leadership } = this.raft;
     const membership = new MembershipChanges(
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder, leadership, peers: inService },
@@ -244,10 +239,6 @@ export class KvorumServer {
     this.leadership = leadership;
     this.membershipChanges = membership;
     this.promotionAccess = new PromotionAccess({ ...core, callers: this.callers });
-    this.#preferredLeader = new PreferredLeader(
-      { localId, priority: options.leaderPriority, electionTimeoutMs },
-      { ...core, leadership, space: this.raft.space },
-    );
     const { name, advertiseClientUrls: clientUrls, initialMembers, firstMembers } = options;
     const isJustRestored = (): boolean =>
       state.cluster.restoredRevision > 0 && state.backend.consistentTerm === 1;
@@ -337,7 +328,6 @@ export class KvorumServer {
   protected takePart(): void {
     // 1. The services that must not miss an applied entry or a change of the leader.
     this.leases.start();
-    this.#preferredLeader.start();
     this.replacements.start();
     this.#mover.run(() => {
       this.#hasArrived = true;

@@ -8,23 +8,41 @@ export const LEAVING_MS = 1000;
 
 export const OUT_OF_SERVICE = 'this member is out of service, because its disk is full';
 
-/** What can be wrong with a disk. Each has one owner: `SpaceMonitor` and `Backlog`. */
+/** Why a member cannot follow. A cause can bring about those after it. */
 const CAUSES = {
   full: { reason: OUT_OF_SERVICE, advice: 'free space or enlarge the volume' },
   slow: {
     reason: 'this member is out of service, because its disk is too slow',
     advice: 'check the disk',
   },
+  link: {
+    reason: 'this member is out of service, because its link to the leader passes no entries',
+    advice: 'check the firewall and the MTU between them',
+  },
 };
 export type ServiceCause = keyof typeof CAUSES;
+export const SERVICE_CAUSES = Object.keys(CAUSES) as ServiceCause[];
 
-/** Whether a running member serves clients. One that does not counts as stopped, but goes on with Raft. */
+/** A member that is `unwell` neither leaves nor returns. */
+export type Fitness = 'cannot follow' | 'unwell' | 'follows';
+
+/**
+ * Whether a running member serves clients. One that does not counts as stopped, but goes on with Raft. It leaves when it knows
+ * that a quorum serves and it cannot follow. It returns when it has caught up, when it leads, or when it has known of no such
+ * quorum for the time limit of a request: its clients then have nowhere better to go.
+ */
 export class ServiceState {
   readonly #logger: Logger;
   readonly #reads: Pick<LinearizableReads, 'wait'>;
   readonly #listeners: ((phase: ServicePhase) => void)[] = [];
-  readonly #phases: Record<ServiceCause, ServicePhase> = { full: 'serving', slow: 'serving' };
-  readonly #returns = new Map<ServiceCause, { isAnswered: boolean }>();
+  readonly #fitness = new Map<ServiceCause, Fitness>();
+  /** Those for which it has left. */
+  readonly #causes = new Set<ServiceCause>();
+  #phase: ServicePhase = 'serving';
+  #leavingMs = 0;
+  #noQuorumMs = Infinity;
+  /** The linearizable read that shows that it has caught up. */
+  #read: object | undefined;
 
   constructor(dependencies: { logger: Logger; reads: Pick<LinearizableReads, 'wait'> }) {
     this.#logger = dependencies.logger;
@@ -32,18 +50,17 @@ export class ServiceState {
   }
 
   get phase(): ServicePhase {
-    const { full, slow } = this.#phases;
-    return full === 'serving' || slow === 'out' ? slow : full;
+    return this.#phase;
   }
 
   get isOut(): boolean {
-    return this.phase !== 'serving';
+    return this.#phase !== 'serving';
   }
 
   /** Undefined while the member serves. */
   get cause(): ServiceCause | undefined {
-    if (this.#phases.full !== 'serving') return 'full';
-    return this.isOut ? 'slow' : undefined;
+    const causes = SERVICE_CAUSES.filter((cause) => this.#causes.has(cause));
+    return causes.find((cause) => this.#fitness.get(cause) !== 'follows') ?? causes[0];
   }
 
   /** What a member that is out of service tells clients and probes. */
@@ -51,33 +68,57 @@ export class ServiceState {
     return CAUSES[this.cause ?? 'full'].reason;
   }
 
+  phaseFor(cause: ServiceCause): ServicePhase {
+    return this.#causes.has(cause) ? this.#phase : 'serving';
+  }
+
   /** Calls back at each later change. */
   onChange(listener: (phase: ServicePhase) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Ask at each check. True when a linearizable read has succeeded that began during the present return. */
-  hasCaughtUp(isReturning: boolean, cause: ServiceCause): boolean {
-    if (!isReturning) this.#returns.delete(cause);
-    else if (!this.#returns.has(cause)) {
-      const read = { isAnswered: false };
-      this.#returns.set(cause, read);
-      this.#reads.wait((error) => {
-        if (error === null) read.isAnswered = true;
-        else if (this.#returns.get(cause) === read) this.#returns.delete(cause);
-      });
-    }
-    return this.#returns.get(cause)?.isAnswered === true;
+  /** Each cause has one owner, who reports at each check: `SpaceMonitor` or `Backlog`. */
+  report(cause: ServiceCause, fitness: Fitness): void {
+    this.#fitness.set(cause, fitness);
+    if (fitness === 'cannot follow' && this.#noQuorumMs === 0)
+      this.set(this.isOut ? this.#phase : 'leaving', cause);
   }
 
-  set(phase: ServicePhase, cause: ServiceCause): void {
-    if (phase === this.#phases[cause]) return;
-    const { reason, advice } = CAUSES[cause];
-    if (this.#phases[cause] === 'serving') this.#logger.error(`${reason}: ${advice}`);
-    const before = this.phase;
-    this.#phases[cause] = phase;
-    if (this.phase === before) return;
+  /** `timeoutMs` is the time limit of a request. */
+  tick(
+    { tickMs, timeoutMs }: { readonly tickMs: number; readonly timeoutMs: number },
+    role: 'leader' | 'with a quorum' | 'without a quorum',
+  ): void {
+    if (role === 'leader') this.#noQuorumMs = Infinity;
+    else this.#noQuorumMs = role === 'with a quorum' ? 0 : this.#noQuorumMs + tickMs;
+    this.#leavingMs = this.#phase === 'leaving' ? this.#leavingMs + tickMs : 0;
+    if (this.#noQuorumMs >= timeoutMs) this.set('serving');
+    else if (this.#leavingMs >= LEAVING_MS) this.set('out');
+    const follows = [...this.#causes].every((cause) => this.#fitness.get(cause) === 'follows');
+    if (this.#phase !== 'out' || !follows) this.#read = undefined;
+    else if (this.#read === undefined) this.#returnWhenCaughtUp();
+  }
+
+  #returnWhenCaughtUp(): void {
+    const read = {};
+    this.#read = read;
+    this.#reads.wait((error) => {
+      if (this.#read !== read) return;
+      this.#read = undefined;
+      if (error === null) this.set('serving');
+    });
+  }
+
+  set(phase: ServicePhase, cause?: ServiceCause): void {
+    if (phase === 'serving') this.#causes.clear();
+    else if (cause !== undefined && !this.#causes.has(cause)) {
+      this.#causes.add(cause);
+      if (cause === this.cause)
+        this.#logger.error(`${CAUSES[cause].reason}: ${CAUSES[cause].advice}`);
+    }
+    if (phase === this.#phase) return;
+    this.#phase = phase;
     if (!this.isOut) this.#logger.info('this member is in service again');
-    for (const listener of this.#listeners) listener(this.phase);
+    for (const listener of this.#listeners) listener(phase);
   }
 }

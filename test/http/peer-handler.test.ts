@@ -41,6 +41,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
   return {
     donor: { offer: () => assert.fail(), piece: () => assert.fail() },
     checkState: () => assert.fail(),
+    linkTested: () => true,
     raft: () => false,
     promote: () => Promise.reject(new EtcdError('MemberNotFound')),
     hashKv: async (revision) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
-import { type Message, MessageType, NO_NODE, ProposalDroppedError } from '../../src/raft/index.js';
+import { MessageType, NO_NODE, ProposalDroppedError } from '../../src/raft/index.js';
 import { Cluster } from './support/cluster.js';
 import { bytes, LoneNode } from './support/lone-node.js';
 
@@ -106,48 +106,14 @@ test('removing the target ends the transfer; so does losing the leadership', () 
   assert.equal(other.raw.basicStatus().leadTransferee, NO_NODE);
 });
 
-describe('what the others could commit under another leader', () => {
-  /** Member 2 has the log up to its end at entry 5, and member 3 lacks what has left the memory. */
-  function withEvictedLog() {
-    const hardState = { term: 1, vote: 0n, commit: 3 };
-    const node = new LoneNode({
-      raft: { checkQuorum: true, appliesAhead: true },
-      terms: [1, 1, 1],
-      hardState,
-    });
+describe('a forced transfer', () => {
+  it('does not wait until the target has the whole log', () => {
+    const node = new LoneNode();
     node.becomeLeader();
-    node.raw.propose([bytes('a')]);
-    node.ack(2n, 5);
-    node.storage.evict(3);
-    node.step({
-      type: MessageType.appendResponse,
-      from: 3n,
-      term: 2,
-      reject: true,
-      index: 3,
-      rejectHint: 1,
-    });
-    const reachAfter = (from: bigint, fields: Partial<Message> = {}) => {
-      node.step({ type: MessageType.heartbeatResponse, from, term: 2, ...fields });
-      return node.raw.reachableIndex(() => false);
+    const timeoutsAfter = (isForced: boolean): bigint[] => {
+      node.raw.transferLeader(2n, isForced);
+      return node.sent().flatMap(({ type, to }) => (type === MessageType.timeoutNow ? to : []));
     };
-    return { node, reachAfter };
-  }
-
-  it('counts a member that waits for evicted entries only if it says that it could store them', () => {
-    const { reachAfter } = withEvictedLog();
-    assert.deepEqual([reachAfter(3n), reachAfter(3n, { reject: true })], [0, 5]);
-  });
-
-  it('counts no member that has entries only in memory', () => {
-    const { node, reachAfter } = withEvictedLog();
-    node.raw.propose([bytes('b')]);
-    assert.deepEqual([reachAfter(3n, { reject: true }), reachAfter(2n, { commit: 6 })], [5, 0]);
-  });
-
-  it('counts no silent member', () => {
-    const { node, reachAfter } = withEvictedLog();
-    node.tick(10);
-    assert.deepEqual([reachAfter(3n, { reject: true }), reachAfter(2n)], [0, 5]);
+    assert.deepEqual([timeoutsAfter(false), timeoutsAfter(true)], [[], [2n]]);
   });
 });

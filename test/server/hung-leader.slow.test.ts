@@ -2,22 +2,34 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { RawNode } from '../../src/raft/index.js';
+import { HealthReport, Intake, type MemberHealth } from '../../src/proto/generated/healthpb.js';
+import { type Message, MessageType, reportOf, withReport } from '../../src/raft/index.js';
 import type { ServerOptions } from '../../src/server/index.js';
+import { Health } from '../../src/server/leadership/health.js';
+import { PeerLink } from '../../src/server/peer-link.js';
 import { RaftDriver } from '../../src/server/replication/raft-driver.js';
 import { DatabaseSnapshot } from '../../src/server/snapshots/database-snapshot.js';
-import { OutgoingSnapshots } from '../../src/server/snapshots/outgoing-snapshots.js';
 import { Wal } from '../../src/storage/wal/index.js';
 import { SimTransport } from '../sim/network.js';
-import { all, instead } from '../sim/planted/plant.js';
+import { instead } from '../sim/planted/plant.js';
 import { trap } from '../sim/planted/trap.js';
 import { key, SHORT_LOG, serverOf, start } from './sick-scene.js';
 
 type Scene = Awaited<ReturnType<typeof start>>;
 
-const { reportStarved } = RawNode.prototype;
-const WAITS_FOR_COMMIT = instead(RawNode.prototype, 'reachableIndex', { value: () => 0 });
-const IS_ALWAYS_HELD_UP = instead(OutgoingSnapshots.prototype, 'isHeldUp', { value: () => true });
+const { received } = Health.prototype;
+/** The leader gets each report of a follower with these changes. */
+const reportsSay = (changes: Partial<MemberHealth>) =>
+  instead(Health.prototype, 'received', {
+    value(this: Health, message: Message) {
+      const bytes = message.type === MessageType.heartbeatResponse && reportOf(message);
+      if (!bytes) return received.call(this, message);
+      const members = HealthReport.decode(bytes).members.map((each) => ({ ...each, ...changes }));
+      received.call(this, withReport(message, HealthReport.encode({ members })));
+    },
+  });
+const WAITS_FOR_COMMIT = reportsSay({ intake: Intake.LAGGING });
+const { transferLeader } = RaftDriver.prototype;
 
 /** A snapshot has to wait until the last write is in the store. */
 async function hangLeader({ cluster, leader, at }: Scene): Promise<void> {
@@ -81,8 +93,14 @@ trap(
 );
 
 trap(
-  'it steps down if its successor has no memory for the end of the log',
-  { 'it only offers': instead(RaftDriver.prototype, 'stepDown', { value() {} }) },
+  'its successor is elected although it has no memory for the end of the log',
+  {
+    'it only offers': instead(RaftDriver.prototype, 'transferLeader', {
+      value(this: RaftDriver, id: bigint) {
+        transferLeader.call(this, id);
+      },
+    }),
+  },
   async () => {
     const { follower, third, load } = await startWithTwoHungDisks({ maxUnappliedBytes: 10_000 });
     await load(1000, () => [third], 1000);
@@ -94,14 +112,7 @@ trap(
 trap(
   'it stays for reads, until that member has room',
   {
-    'room does not count': all(
-      IS_ALWAYS_HELD_UP,
-      instead(RawNode.prototype, 'reportStarved', {
-        value(this: RawNode) {
-          reportStarved.call(this, true);
-        },
-      }),
-    ),
+    'room does not count': reportsSay({ room: 2, intake: Intake.NONE }),
     'it waits for a commit': WAITS_FOR_COMMIT,
   },
   async () => {
@@ -123,16 +134,27 @@ trap(
 
 trap(
   'it lets a snapshot arrive that is on its way',
-  { 'it gives way at once': IS_ALWAYS_HELD_UP },
+  { 'it gives way at once': instead(PeerLink.prototype, 'partialBytesFrom', { value: () => 0 }) },
   async () => {
     const scene = await start(SHORT_LOG);
     const { cluster, leader, follower, third, load } = scene;
     const { sendSnapshot } = SimTransport.prototype;
     let isOnItsWay = false;
+    // 30 pieces take 6 s.
+    async function* inPieces(database: AsyncIterable<Uint8Array>) {
+      const parts: Buffer[] = [];
+      for await (const part of database) parts.push(Buffer.from(part));
+      const whole = Buffer.concat(parts);
+      const pieceBytes = Math.ceil(whole.length / 30);
+      for (let at = 0; at < whole.length; at += pieceBytes)
+        yield whole.subarray(at, at + pieceBytes);
+    }
+    const delayMs = cluster.network.delayMs.bind(cluster.network);
+    cluster.network.delayMs = (way) => (way.endsWith('snapshot') ? 200 : delayMs(way));
     const takeOut = instead(SimTransport.prototype, 'sendSnapshot', {
       value(this: SimTransport, snapshot: Parameters<typeof sendSnapshot>[0]) {
         isOnItsWay = true;
-        cluster.scheduler.after(6000, () => sendSnapshot.call(this, snapshot));
+        sendSnapshot.call(this, { ...snapshot, database: inPieces(snapshot.database) });
       },
     })();
     try {
@@ -170,19 +192,12 @@ test('it gives way if the snapshot breaks on its way, and its files cannot be re
   assert.ok((await load(1000, () => [leader, third])).longestMs < 3000);
 });
 
-test('it stays for reads if the disk of that member is too slow for an election', async (context) => {
+test('it stays for reads if the disk of that member is too slow for an election', async (_context) => {
   const scene = await startWithTwoHungDisks();
   const { cluster, leader, follower } = scene;
-  const { probe } = Wal.prototype;
-  context.mock.method(
-    Wal.prototype,
-    'probe',
-    function (this: Wal, done: (error: Error | null) => void) {
-      probe.call(this, (error) => cluster.scheduler.after(350, () => done(error)));
-    },
-  );
   follower.disk.heal();
-  await cluster.run(4000);
+  follower.disk.flushMs = 1200;
+  await cluster.run(8000);
   assert.ok(serverOf(leader).isLeader);
 });
 

@@ -929,6 +929,7 @@ describe('Lease requests between members', () => {
       },
       {
         raft: () => false,
+        linkTested: () => true,
         room: () => assert.fail(),
         donor: { offer: () => assert.fail(), piece: () => assert.fail() },
         standing: () => assert.fail(),

@@ -498,7 +498,10 @@ test('if the leader has no room for the alarm, all members refuse puts and say s
   const { cluster, leader, follower, load, hasAlarm } = await start();
   load.isOn = false;
   await cluster.run(500);
-  for (const { disk } of [leader, follower]) disk.freeBytes = LAST_BYTES;
+  // In this order, the leader has no quorum to hand over to.
+  follower.disk.freeBytes = LAST_BYTES;
+  await cluster.run(3000);
+  leader.disk.freeBytes = LAST_BYTES;
   await cluster.until(() => cluster.machines.every(({ server }) => server?.refusesPuts));
   for (const machine of cluster.machines)
     await assert.rejects(cluster.put('no', machine), NO_SPACE);
@@ -511,7 +514,9 @@ test('if the leader has no room for the alarm, all members refuse puts and say s
 test('the alarm ends when a quorum has room, although the member that raised it is down', async () => {
   const { cluster, leader, follower, load, hasAlarm } = await start();
   load.isOn = false;
-  for (const { disk } of [leader, follower]) disk.freeBytes = 17 * MIB;
+  follower.disk.freeBytes = 17 * MIB;
+  await cluster.run(3000);
+  leader.disk.freeBytes = 17 * MIB;
   await cluster.until(hasAlarm);
   await cluster.run(3000);
   assert.equal(leader.server?.alarms.list(AlarmType.noSpace)[0]?.memberId, leader.server?.memberId);

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { LEAVING_MS } from '../../src/server/service-state.js';
 import * as rules from '../../src/server/space/space-state.js';
 import { roomFor } from '../../src/storage/space-budget.js';
 
@@ -25,7 +24,7 @@ function measured({ freeMib, ...facts }: Facts): rules.Measurements {
     lastIndex: 0,
     isOutpaced: false,
     nowMs: 0,
-    hasCaughtUp: false,
+    phase: 'serving',
     role: 'follower',
     others: [other(2n, 'ample'), other(3n, 'ample')],
     quorumSize: 2,
@@ -49,18 +48,21 @@ test('a member is full when freeing has not helped for a while, and until option
   assert.equal(after(CHECK_MS, { freeMib: 57 }, full).state, 'tight');
 });
 
-test('it leaves service when it refuses a committed entry, and returns when it has caught up', () => {
+test('it cannot follow when it refuses a committed entry, and may return when puts have room', () => {
   const refusing = { freeMib: 20, refusedIndex: 7 };
+  assert.equal(after(FULL_AFTER_MS - CHECK_MS, refusing).fitness, 'unwell');
   const leaving = after(FULL_AFTER_MS, refusing);
-  assert.equal(leaving.state, 'leaving');
-  assert.equal(rules.followerWork(leaving, measured(refusing)), 'deletion');
-  const out = after(LEAVING_MS, refusing, leaving);
-  assert.equal(out.state, 'out');
-  assert.equal(after(60_000, { freeMib: 47, hasCaughtUp: true }, out).state, 'out');
-  const returning = after(60_000, { freeMib: 300 }, out);
-  assert.equal(returning.state, 'returning');
-  assert.equal(after(CHECK_MS, { freeMib: 300, hasCaughtUp: true }, returning).state, 'ample');
-  assert.equal(after(CHECK_MS, { freeMib: 50, hasCaughtUp: true }, returning).state, 'full');
+  assert.deepEqual([leaving.state, leaving.fitness], ['full', 'cannot follow']);
+  assert.equal(
+    rules.followerWork(leaving, measured({ ...refusing, phase: 'leaving' })),
+    'deletion',
+  );
+  const out = after(60_000, { freeMib: 47, phase: 'out' }, leaving);
+  assert.deepEqual([out.state, out.fitness], ['full', 'unwell']);
+  const returning = after(60_000, { freeMib: 300, phase: 'out' }, out);
+  assert.deepEqual([returning.state, returning.fitness], ['tight', 'follows']);
+  assert.equal(after(CHECK_MS, { freeMib: 300 }, returning).state, 'ample');
+  assert.equal(after(CHECK_MS, { freeMib: 50 }, returning).state, 'full');
 });
 
 test('while it frees space, it leaves only if an entry that was committed seconds ago is missing', () => {
@@ -73,15 +75,19 @@ test('while it frees space, it leaves only if an entry that was committed second
       standing,
     );
   assert.equal(standing.state, 'tight');
-  const next = (facts: Partial<Facts>) => after(CHECK_MS, { ...freeing, ...facts }, standing).state;
-  assert.equal(next({ lastIndex: 99, refusedIndex: 110 }), 'leaving');
-  assert.equal(next({ lastIndex: 100, refusedIndex: 110 }), 'tight');
+  const next = (facts: Partial<Facts>) =>
+    after(CHECK_MS, { ...freeing, ...facts }, standing).fitness;
+  assert.equal(next({ lastIndex: 99, refusedIndex: 110 }), 'cannot follow');
+  assert.equal(next({ lastIndex: 100, refusedIndex: 110 }), 'unwell');
 });
 
 test('a member that is behind for another reason gets its patience back', () => {
   const behind = { freeMib: 20, isFreeing: true, lastIndex: 1 };
   const refusing = after(PATIENCE_MS, { ...behind, refusedIndex: 100 });
-  assert.equal(after(CHECK_MS, { ...behind, refusedIndex: 100 }, refusing).state, 'leaving');
+  assert.equal(
+    after(CHECK_MS, { ...behind, refusedIndex: 100 }, refusing).fitness,
+    'cannot follow',
+  );
   const later = after(PATIENCE_MS, behind, refusing);
   assert.deepEqual([later.state, later.refusedMs], ['tight', 0]);
   assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, refusing).refusedMs, 0);
@@ -151,7 +157,7 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
     isFreeing: fc.boolean(),
     refusedIndex: fc.nat(2),
     lastIndex: fc.nat(2),
-    hasCaughtUp: fc.boolean(),
+    phase: fc.constantFrom('serving', 'leaving', 'out'),
     role: fc.constantFrom('leader', 'follower', 'follower', 'learner'),
     others: fc.subarray([other(2n, 'full'), other(3n, 'ample')]),
   });
@@ -162,7 +168,8 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
         (from, [ms, each]) => after(ms, each, from),
         rules.START,
       );
-      assert.equal(after(2 * LEAVING_MS, { freeMib: 300, hasCaughtUp: true }, last).state, 'ample');
+      const { state, fitness } = after(CHECK_MS, { freeMib: 300 }, last);
+      assert.deepEqual([state, fitness], ['ample', 'follows']);
     }),
   );
 });

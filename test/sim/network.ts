@@ -5,6 +5,7 @@ import {
   type Answer,
   decodeMessage,
   encodeMessage,
+  LINK_PATH,
   type OutgoingSnapshot,
   type PeerHandlers,
   type PeerNetwork,
@@ -70,7 +71,7 @@ export class SimNetwork {
   readonly #faults = new Map<string, LinkFault>();
   /** When the last message arrives that is on its way: those of one connection stay in order. */
   readonly #arrivals = new Map<string, number>();
-  /** By `asker>asked`: when the last lost question for facts times out. */
+  /** By `asker>asked`: when the last lost question before a snapshot times out. */
   readonly #awaitedUntilMs = new Map<string, number>();
   /** The longest that a message takes, in ms. */
   latencyMs = 2;
@@ -168,7 +169,7 @@ export class SimNetwork {
 
   /** TCP would send it again. Here the asker waits for its whole timeout, even if the network heals meanwhile. */
   noteLost(from: string, to: string, { path, timeoutMs }: Question): void {
-    if (path === FACTS_PATH)
+    if (path === FACTS_PATH || path === LINK_PATH)
       this.#awaitedUntilMs.set(
         `${machineAt(from)}>${machineAt(to)}`,
         this.#scheduler.nowMs + timeoutMs,

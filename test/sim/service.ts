@@ -18,7 +18,7 @@ const isWell = (machine: SimMachine): boolean =>
   !machine.isDamaged;
 
 /**
- * A member leaves service only for its disk's sake, and only if entries were committed without it. Whenever a quorum is
+ * A member leaves service only for its disk or its links, and only if entries were committed without it. Whenever a quorum is
  * well, all of its members are in service.
  */
 export class ServiceCheck {
@@ -28,6 +28,8 @@ export class ServiceCheck {
   /** The end of each log before the last event. A member that leaves takes more entries at once. */
   readonly #lastIndexes = new Map<SimMachine, number>();
   readonly #sickMs = new Map<SimMachine, number>();
+  /** When a link, a disk or a process was last in trouble. A follower also waits in vain for a leader's disk. */
+  #troubledMs = -Infinity;
   readonly #shortMs = new Map<SimMachine, number>();
   /** The members that are out of service, and when each last had a reason. */
   readonly #excusedMs = new Map<SimMachine, number>();
@@ -40,6 +42,7 @@ export class ServiceCheck {
   /** Throws if something does not hold. */
   check(machines: readonly SimMachine[]): void {
     const { nowMs } = this.#scheduler;
+    if (!this.#network.isWhole || !machines.every(isWell)) this.#troubledMs = nowMs;
     for (const machine of machines) {
       const { server, life } = machine;
       this.#committedIndex = Math.max(this.#committedIndex, server?.committedIndex ?? 0);
@@ -53,16 +56,23 @@ export class ServiceCheck {
         this.#lastIndexes.set(machine, server?.raft.driver.lastIndex ?? 0);
         continue;
       }
+      const isDelayed = machines.some(
+        (sender) =>
+          sender.server?.raft.peers.sentSnapshots.byMember.get(server.memberId)?.inFlight &&
+          this.#network.awaitsLostFacts(sender.name, machine.name),
+      );
       if (!this.#excusedMs.has(machine)) {
-        const isSlow = server.raft.service.cause === 'slow';
+        const { cause = 'full' } = server.raft.service;
         const hasAll = (this.#lastIndexes.get(machine) ?? 0) >= this.#committedIndex;
-        if (hasAll && !isSlow)
+        if (hasAll && cause === 'full')
           throw new Error(`${life} leaves service, although it has all that is committed`);
-        const troubledMs = (isSlow ? this.#sickMs : this.#shortMs).get(machine) ?? -Infinity;
-        if (nowMs - troubledMs > RETURN_MS)
-          throw new Error(
-            `${life} leaves service, although its disk ${isSlow ? 'is quick' : 'has room'}`,
-          );
+        const [troubledMs = -Infinity, fact] = {
+          full: [this.#shortMs.get(machine), 'its disk has room'] as const,
+          slow: [this.#sickMs.get(machine), 'its disk is quick'] as const,
+          link: [this.#troubledMs, 'all links and members are well'] as const,
+        }[cause];
+        if (nowMs - troubledMs > RETURN_MS && !(cause === 'link' && isDelayed))
+          throw new Error(`${life} leaves service, although ${fact}`);
         this.#excusedMs.set(machine, nowMs);
       }
       const voters = server.cluster.votingMembers().map(({ id }) => id);
@@ -70,11 +80,6 @@ export class ServiceCheck {
         (each) => isWell(each) && voters.includes(each.server?.memberId ?? 0n),
       );
       const isQuorumWell = this.#network.isWhole && well.length >= quorumOf(voters.length);
-      const isDelayed = machines.some(
-        (sender) =>
-          sender.server?.raft.peers.sentSnapshots.byMember.get(server.memberId)?.inFlight &&
-          this.#network.awaitsLostFacts(sender.name, machine.name),
-      );
       if (!isQuorumWell || !isWell(machine) || isDelayed) this.#excusedMs.set(machine, nowMs);
       else if (nowMs - (this.#excusedMs.get(machine) ?? 0) > RETURN_MS)
         throw new Error(`${life} stays out of service, although it is well, and so is a quorum`);

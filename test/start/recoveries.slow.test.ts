@@ -343,7 +343,7 @@ test('the backup does not mix the writes of a forced member with those of the ma
   Object.assign(bucket.options, { baseIntervalMs: 86_400_000 });
   await cluster.run(SAVE_MS);
   // Without an election, the others save nothing that `a` lacks.
-  await cluster.settle(b.server?.leadership.takeOver() ?? assert.fail());
+  await cluster.lead(b);
   await cluster.put('shared');
   await cluster.run(SAVE_MS);
   for (const { name } of [b, c]) {

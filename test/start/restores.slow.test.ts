@@ -168,7 +168,7 @@ async function restoredOnce(server = {}): Promise<[SimCluster, Buffer]> {
 
 /** Restores the leader, because a follower would end when its leader counts on its entries. */
 async function restoreAgain(cluster: SimCluster, snapshot: Buffer, machine: SimMachine) {
-  await cluster.settle(machine.server?.leadership.takeOver() ?? assert.fail());
+  await cluster.lead(machine);
   await restoreFrom(cluster, snapshot, machine);
   await start(cluster, machine);
 }

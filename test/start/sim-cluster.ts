@@ -145,6 +145,13 @@ export class SimCluster {
     await this.until(() => this.scheduler.nowMs >= endMs);
   }
 
+  /** Makes this member the leader. */
+  async lead({ server }: SimMachine): Promise<void> {
+    const leader = this.machines.find((each) => each.server?.isLeader)?.server;
+    assert.ok(leader !== undefined && server !== undefined);
+    await this.settle(leader.leadership.moveTo(server.memberId));
+  }
+
   /** Until all serve, and each knows all as voters. */
   untilWhole(): Promise<void> {
     return this.until(() =>

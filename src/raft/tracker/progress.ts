@@ -47,8 +47,6 @@ export class Progress {
   isSilent = false;
   /** The follower's last receipt, see `receipts.ts`. Unlike `match`, it may be lost again. */
   received = 0;
-  /** Its last heartbeat response has said that it lacks committed entries, and could store them. */
-  isStarved = false;
   readonly inflights: Inflights;
   /** The highest commit index sent to the follower. */
   #sentCommit = 0;
@@ -71,7 +69,6 @@ export class Progress {
     copy.announced = this.announced;
     copy.knowsAnnouncements = this.knowsAnnouncements;
     copy.received = this.received;
-    copy.isStarved = this.isStarved;
     copy.lags = this.lags;
     copy.isSilent = this.isSilent;
     copy.#sentCommit = this.#sentCommit;

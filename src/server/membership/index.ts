@@ -2,10 +2,8 @@
 
 export { ClusterSize } from './cluster-size.js';
 export { ConfChangeApplier, type ConfChangeOutcome } from './conf-change-applier.js';
-export { Leadership } from './leadership.js';
 export { type MembershipChangeOptions, MembershipChanges } from './membership-changes.js';
 export { Mover } from './mover.js';
-export { PreferredLeader } from './preferred-leader.js';
 export { PromotionAccess } from './promotion-access.js';
 export { PromotionForwarder, promotionRefusal } from './promotion-forwarding.js';
 export {

@@ -13,6 +13,7 @@ import {
 import type { RaftView } from '../../raft/index.js';
 import { isLocalTarget } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
+import type { Leadership } from '../leadership/leadership.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { PeerLink } from '../peer-link.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
@@ -21,7 +22,6 @@ import {
   type ConfChangeProposalDependencies,
   ConfChangeProposals,
 } from './conf-change-proposals.js';
-import type { Leadership } from './leadership.js';
 import { learnerLimit } from './learner-limit.js';
 import { OwnRemoval } from './own-removal.js';
 import type { PromotionForwarder } from './promotion-forwarding.js';

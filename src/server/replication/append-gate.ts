@@ -81,6 +81,10 @@ export class AppendGate {
     this.#dependencies = dependencies;
   }
 
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** So many appends wait that the leader's stream is paused. */
   get hasPaused(): boolean {
     return this.#hasPaused;

@@ -1,15 +1,16 @@
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Lessor } from '../../lease/index.js';
-import type { Cluster } from '../../membership/index.js';
-import { formatNodeId, type NodeId, type RaftView } from '../../raft/index.js';
+import { type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
+import type { Wal } from '../../storage/wal/index.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
 const MIN_STORE_HUNG_MS = 5000;
-/** Each transfer blocks writes for one election timeout if the successor does not take over. */
-export const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
+/** In election timeouts: for how long a slow write is remembered, and the pause between two tests. */
+const STALL_MEMORY = 10;
+const TEST_PAUSE = 1 / 4;
 /** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
 const LAST_WRITE_MS = 5000;
 const LAST_WRITE_CHECK_MS = 250;
@@ -21,7 +22,6 @@ interface Writer {
 }
 
 export interface DiskMonitorOptions {
-  readonly memberId: NodeId;
   readonly tickMs: number;
   readonly electionTicks: number;
 }
@@ -29,26 +29,11 @@ export interface DiskMonitorOptions {
 export interface DiskMonitorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly wal: Writer;
+  readonly wal: Writer & Pick<Wal, 'probe'>;
   readonly backend: Writer;
   readonly lessor: Pick<Lessor, 'pauseExpiry' | 'resumeExpiry'>;
-  readonly cluster: Pick<Cluster, 'votingMembers'>;
   readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
-  /** Is told at each tick whether a write has lasted since the one before. */
-  readonly backlog: { tick(isWriteSlow: boolean): void };
-  readonly starvation: { tick(diskHangs: boolean): void };
-  readonly peers: { isSnapshotHeldUp(id: NodeId): boolean };
-  readonly driver: Pick<
-    RaftDriver,
-    | 'isLeader'
-    | 'committedIndex'
-    | 'reachableIndex'
-    | 'lastIndex'
-    | 'proposeNothing'
-    | 'transferLeader'
-    | 'allowCampaigns'
-    | 'stepDown'
-  > & { readonly node: Pick<RaftView, 'hasStandIn' | 'matchIndex'> };
+  readonly driver: Pick<RaftDriver, 'allowCampaigns'>;
 }
 
 /**
@@ -57,10 +42,13 @@ export interface DiskMonitorDependencies {
  */
 class Stall {
   ticks = 0;
+  /** The longest recent write. */
+  peakTicks = 0;
   readonly #name: string;
   readonly #writer: Writer;
   readonly #limitTicks: number;
   #sinceMs: number | undefined;
+  #peakAgeTicks = 0;
 
   constructor(name: string, writer: Writer, limitTicks: number) {
     this.#name = name;
@@ -68,48 +56,48 @@ class Stall {
     this.#limitTicks = limitTicks;
   }
 
+  get hangs(): boolean {
+    return this.ticks >= this.#limitTicks;
+  }
+
   /** Returns for how long the write has hung; 0 if none does. */
-  tick(nowMs: number, logger: Logger): number {
+  tick(nowMs: number, memoryTicks: number, logger: Logger): number {
     const sinceMs = this.#writer.writingSinceMs;
     const tookMs = nowMs - (this.#sinceMs ?? nowMs);
     const isSame = sinceMs !== undefined && sinceMs === this.#sinceMs;
-    if (!isSame && this.ticks >= this.#limitTicks) {
+    if (!isSame && this.hangs) {
       const fields = { tookMs: Math.round(tookMs) };
       logger.warn(`the disk accepts writes to the ${this.#name} again`, fields);
     }
     this.ticks = isSame ? this.ticks + 1 : 0;
     this.#sinceMs = sinceMs;
+    if (this.ticks >= this.peakTicks || ++this.#peakAgeTicks > memoryTicks) {
+      this.peakTicks = this.ticks;
+      this.#peakAgeTicks = 0;
+    }
     if (this.ticks === this.#limitTicks) {
       const fields = { tookMs: Math.round(tookMs) };
       logger.error(`the disk hangs: a write to the ${this.#name} does not finish`, fields);
     }
-    return this.ticks < this.#limitTicks ? 0 : tookMs;
+    return this.hangs ? tookMs : 0;
   }
 }
 
 /**
- * Detects that a write to the WAL or the store hangs. Raft alone would not notice, because heartbeats do not wait for the
- * disk. The member serves on from memory, but that lasts only for a while, and a leader cannot leave service.
- *
- * 1. The member reports the hang, and does not campaign. While the WAL hangs, the time of its leases stands still.
- * 2. A leader offers its leadership to the others in turn, the one with the longest log first. If its WAL hangs, it
- *    does so only while they commit entries without it, and proposes an empty one to find that out. With a witness it
- *    steps down at once, so that the other member goes on alone.
- * 3. The others cannot commit while one of them waits for a snapshot or for old entries from this disk. Then the leader
- *    proposes an empty entry to see that their disks work, and offers the leadership an election timeout later. A transfer
- *    needs the whole log on the successor, whose memory for uncommitted entries may be full. In that case it steps down.
- *
- * A leader that nobody can replace remains leader: reads are still served, and writes as soon as the disk works again.
+ * Measures how long writes to the WAL and the store take. Raft alone would not notice one that hangs, because heartbeats do
+ * not wait for the disk. Meanwhile the member does not campaign, and while the WAL hangs, the time of its leases stands still.
  */
 export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   readonly #dependencies: DiskMonitorDependencies;
   readonly #log: Stall;
   readonly #store: Stall;
-  /** The offers of the leadership during this hang, and the commit index at the last. */
-  #offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-  /** How many steps {@link #giveWay} has taken during this hang, and the end of the log at the last. */
-  #givingWay = { count: 0, lastIndex: 0 };
+  /** From a write that hangs until a test without one. A disk that is always slow would otherwise look well between its writes. */
+  #isWalTooSlow = false;
+  #isTesting = false;
+  #ticks = 0;
+  #hungTick = -1;
+  #lastTest = { endTick: -Infinity, tookTicks: 0 };
 
   constructor(options: DiskMonitorOptions, dependencies: DiskMonitorDependencies) {
     const { tickMs, electionTicks } = options;
@@ -120,88 +108,57 @@ export class DiskMonitor {
     this.#store = new Stall('store', dependencies.backend, storeTicks);
   }
 
-  start(): void {
-    this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
+  get hangs(): boolean {
+    return this.#log.hangs || this.#store.hangs;
   }
 
-  #tick(): void {
-    const { clock, logger, metrics, driver, lessor, backlog, starvation } = this.#dependencies;
-    const [logHung, hung] = [metrics.logHungMs > 0, diskHangs(metrics)];
-    metrics.logHungMs = this.#log.tick(clock.nowMs(), logger);
-    metrics.storeHungMs = this.#store.tick(clock.nowMs(), logger);
-    const [logHangs, hangs] = [metrics.logHungMs > 0, diskHangs(metrics)];
-    if (hangs !== hung) driver.allowCampaigns(!hangs, 'disk hangs');
+  /** A write has lasted since the last tick. */
+  get isBusy(): boolean {
+    return this.#log.ticks + this.#store.ticks > 0;
+  }
+
+  get health(): Pick<MemberHealth, 'wal' | 'diskHangs' | 'walStallMs' | 'storeStallMs'> {
+    const { tickMs, electionTicks } = this.#options;
+    const { endTick, tookTicks } = this.#lastTest;
+    // A test counts until the next is overdue, so that disks which hang together are not mistaken for better ones.
+    const isProven = this.#ticks <= endTick + tookTicks + 2 * TEST_PAUSE * electionTicks;
+    const speed = isProven ? WalSpeed.QUICK : WalSpeed.UNTESTED;
+    return {
+      wal: this.#isWalTooSlow ? WalSpeed.TOO_SLOW : speed,
+      diskHangs: this.#isWalTooSlow || this.#store.hangs,
+      walStallMs: this.#log.peakTicks * tickMs,
+      storeStallMs: this.#store.peakTicks * tickMs,
+    };
+  }
+
+  /** An idle disk shows nothing, so this writes to it, unless it has just done so. */
+  testWal(): void {
+    const pauseTicks = this.#isWalTooSlow ? 0 : TEST_PAUSE * this.#options.electionTicks;
+    if (this.#isTesting || this.#ticks < this.#lastTest.endTick + pauseTicks) return;
+    const startTick = this.#ticks;
+    this.#isTesting = true;
+    this.#dependencies.wal.probe((error) => {
+      this.#isTesting = false;
+      this.#isWalTooSlow = this.#hungTick > startTick || error !== null;
+      this.#lastTest = { endTick: this.#ticks, tookTicks: this.#ticks - startTick };
+    });
+  }
+
+  tick(): void {
+    const { clock, logger, metrics, driver, lessor } = this.#dependencies;
+    const memoryTicks = STALL_MEMORY * this.#options.electionTicks;
+    const [logHung, hung] = [this.#log.hangs, this.hangs];
+    metrics.logHungMs = this.#log.tick(clock.nowMs(), memoryTicks, logger);
+    metrics.storeHungMs = this.#store.tick(clock.nowMs(), memoryTicks, logger);
+    const logHangs = this.#log.hangs;
+    if (this.hangs !== hung) driver.allowCampaigns(!this.hangs, 'disk hangs');
     if (logHangs && !logHung) lessor.pauseExpiry();
     if (logHung && !logHangs) lessor.resumeExpiry();
-    if (hangs && driver.isLeader) this.#releaseLeadership(logHangs);
-    if (!hangs) {
-      this.#offers = { count: 0, ticksToNext: 0, committedIndex: 0 };
-      this.#givingWay = { count: 0, lastIndex: 0 };
-    }
-    starvation.tick(hangs);
-    backlog.tick(this.#log.ticks + this.#store.ticks > 0);
+    this.#ticks++;
+    this.#isWalTooSlow ||= logHangs;
+    if (logHangs) this.#hungTick = this.#ticks;
+    if (this.#isWalTooSlow && !logHangs) this.testWal();
   }
-
-  #releaseLeadership(logHangs: boolean): void {
-    const { driver, peers } = this.#dependencies;
-    if (--this.#offers.ticksToNext > 0) return;
-    const durableIndex = driver.node.matchIndex(this.#options.memberId) ?? 0;
-    const knownIndex = Math.max(durableIndex, this.#offers.committedIndex);
-    if (logHangs && driver.node.hasStandIn) this.#stepDown('the other member can go on alone');
-    else if (!logHangs || driver.committedIndex > knownIndex) this.#offerLeadership();
-    else if (driver.reachableIndex((id) => peers.isSnapshotHeldUp(id)) > knownIndex)
-      this.#giveWay();
-    else if (driver.lastIndex === knownIndex) driver.proposeNothing();
-  }
-
-  #giveWay(): void {
-    const { driver, cluster } = this.#dependencies;
-    const { count, lastIndex } = this.#givingWay;
-    this.#givingWay = { count: count + 1, lastIndex: driver.lastIndex };
-    // Newer entries may still be on their way.
-    const hasAll = (id: NodeId): boolean => (driver.node.matchIndex(id) ?? 0) >= lastIndex;
-    const mayTransfer = successorsOf(this.#options.memberId, cluster, driver).some(hasAll);
-    if (count === 0) driver.proposeNothing();
-    else if (count === 1 || mayTransfer) this.#offerLeadership();
-    else this.#stepDown('another member waits for it');
-    this.#offers.ticksToNext = this.#options.electionTicks;
-  }
-
-  #stepDown(reason: string): void {
-    this.#dependencies.logger.warn(`stepped down: the disk hangs, and ${reason}`);
-    this.#dependencies.driver.stepDown();
-  }
-
-  #offerLeadership(): void {
-    const { driver, cluster, logger } = this.#dependencies;
-    const { memberId, electionTicks } = this.#options;
-    const { count } = this.#offers;
-    const successors = successorsOf(memberId, cluster, driver);
-    const successor = successors[count % successors.length];
-    if (successor === undefined) return;
-    const ticksToNext = ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks;
-    this.#offers = { count: count + 1, ticksToNext, committedIndex: driver.committedIndex };
-    logger.warn('transferring the leadership, because the disk hangs', {
-      'transferee-member-id': formatNodeId(successor),
-    });
-    driver.transferLeader(successor);
-  }
-}
-
-export const diskHangs = (metrics: DiskMonitorDependencies['metrics']): boolean =>
-  metrics.logHungMs + metrics.storeHungMs > 0;
-
-/** The other voters that are known to have entries, those with the longest log first. */
-export function successorsOf(
-  leaderId: NodeId,
-  cluster: Pick<Cluster, 'votingMembers'>,
-  driver: { readonly node: Pick<RaftView, 'matchIndex'> },
-): NodeId[] {
-  const matchOf = (id: NodeId): number => driver.node.matchIndex(id) ?? 0;
-  const ids = cluster.votingMembers().map(({ id }) => id);
-  return ids
-    .filter((id) => id !== leaderId && matchOf(id) > 0)
-    .sort((a, b) => matchOf(b) - matchOf(a));
 }
 
 /**

@@ -173,15 +173,6 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#node.committedIndex;
   }
 
-  /** See {@link RawNode.reachableIndex}. */
-  reachableIndex(isSnapshotHeldUp: (id: NodeId) => boolean): number {
-    return this.#node.reachableIndex(isSnapshotHeldUp);
-  }
-
-  reportStarved(isStarved: boolean): void {
-    this.#node.reportStarved(isStarved);
-  }
-
   /** See {@link AppendGate.aheadShare}. */
   get aheadShare(): number {
     return this.#gate.aheadShare;
@@ -189,6 +180,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   get isLogHandedOver(): boolean {
     return this.#appends.isEmpty;
+  }
+
+  get hasWaitingAppends(): boolean {
+    return this.#gate.hasWaiting;
   }
 
   get hasPausedAppends(): boolean {
@@ -292,15 +287,9 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
-  /** Asks for a leadership transfer to another member. */
-  transferLeader(transferee: NodeId): void {
-    this.#node.transferLeader(transferee);
-    this.process();
-  }
-
-  /** Gives up the leadership without a successor. */
-  stepDown(): void {
-    this.#node.stepDown();
+  /** See {@link RawNode.transferLeader}. */
+  transferLeader(transferee: NodeId, isForced = false): void {
+    this.#node.transferLeader(transferee, isForced);
     this.process();
   }
 

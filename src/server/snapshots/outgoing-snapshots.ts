@@ -18,8 +18,8 @@ export const MAX_CONCURRENT = knob('outgoing-snapshots.MAX_CONCURRENT', 2, [1]);
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
- * leader a read of its whole store. The pause ends when that member has got free space, or has reconnected: a restart
- * or a healed network may have removed the cause.
+ * leader a read of its whole store. The pause ends when that member has got free space or has reconnected, or when its link
+ * passes large messages again: a restart or a healed network may have removed the cause.
  */
 const PAUSES = { firstMs: 1000, longestMs: 2 * 60_000 };
 const FAILURES_BEFORE_CHECK = 1;
@@ -29,6 +29,7 @@ export interface OutgoingSnapshotDependencies {
   readonly backend: Backend;
   readonly holds: LogHolds;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
+  readonly testLink: (id: NodeId) => Promise<boolean>;
   readonly logger: Logger;
   readonly node: Pick<RaftView, 'matchIndex'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
@@ -48,8 +49,8 @@ export class OutgoingSnapshots {
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
   #transfers = 0;
-  /** The receivers that wait for work on this member's disk, before or after a transfer. */
-  readonly #heldUp = new Set<NodeId>();
+  /** A link may also heal during an attempt that is lost already. */
+  readonly #brokenLinks = new Set<NodeId>();
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
 
@@ -91,16 +92,6 @@ export class OutgoingSnapshots {
     );
   }
 
-  /** Whether a member has room for its snapshot, which still waits for this member's disk. */
-  isHeldUp(id: NodeId): boolean {
-    return this.#heldUp.has(id) && this.#fits(id);
-  }
-
-  #holdingUp<T>(id: NodeId, work: Promise<T>): Promise<T> {
-    this.#heldUp.add(id);
-    return work.finally(() => this.#heldUp.delete(id));
-  }
-
   #fits(id: NodeId): boolean {
     const { backend, roomOf = () => Infinity } = this.#dependencies;
     return roomOf(id) > backend.knownSizeBytes;
@@ -116,16 +107,28 @@ export class OutgoingSnapshots {
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
-    if (failures === FAILURES_BEFORE_CHECK)
-      await this.#holdingUp(id, this.#checkTables()).catch(() => {});
+    if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
     const { scope, transport } = this.#dependencies;
     const hasFit = this.#fits(id);
     const hasReconnected = (): boolean =>
       (transport.activeSinceMs(id) ?? activeSinceMs) !== activeSinceMs;
+    const link = { isPaused: true, hasHealed: false };
+    void this.#watchLink(id, link).catch(() => {});
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
       await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
-      if (scope.isClosed || (this.#fits(id) && (!hasFit || hasReconnected()))) return;
+      const mayWork = !hasFit || hasReconnected() || link.hasHealed;
+      if (scope.isClosed || (this.#fits(id) && mayWork)) break;
     }
+    link.isPaused = false;
+  }
+
+  async #watchLink(id: NodeId, link: { isPaused: boolean; hasHealed: boolean }): Promise<void> {
+    const { scope, testLink } = this.#dependencies;
+    while (link.isPaused && !(await testLink(id))) {
+      this.#brokenLinks.add(id);
+      await scope.sleep(PAUSES.firstMs);
+    }
+    link.hasHealed = link.isPaused && this.#brokenLinks.delete(id);
   }
 
   async #checkTables(): Promise<void> {
@@ -144,14 +147,14 @@ export class OutgoingSnapshots {
       const { signal } = this.#dependencies.scope;
       const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
       signal.throwIfAborted();
-      const database = await this.#holdingUp(message.to, kind.open(backend, signal));
+      const database = await kind.open(backend, signal);
       try {
-        const membership = await this.#holdingUp(message.to, database.membership());
+        const membership = await database.membership();
         const snapshot = this.#describe(database, membership, message);
         await this.#hand({ ...message, snapshot }, database);
         isStored = true;
       } finally {
-        await this.#holdingUp(message.to, database.close());
+        await database.close();
       }
     } finally {
       release(isStored);

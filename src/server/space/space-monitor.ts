@@ -1,7 +1,7 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
-import type { RoomReport } from '../../peer/index.js';
+import type { RoomReport, RoomState } from '../../peer/index.js';
 import type { ServiceState } from '../service-state.js';
 import { type FreeingDependencies, freeing } from './freeing.js';
 import * as rules from './space-state.js';
@@ -14,7 +14,6 @@ export interface SpaceOwner {
   quorum(): Pick<rules.Measurements, 'role' | 'others' | 'quorumSize'>;
   hasAlarm(): boolean;
   spaceExceeded(): void;
-  handOver(successors: readonly bigint[]): void;
   /** `DiskRoom` has a new measurement and decision. */
   spaceMeasured(): void;
 }
@@ -47,7 +46,13 @@ export class SpaceMonitor {
   /** A restart does not end this member's alarm. The first check corrects that if it was raised for a quota. */
   start(hasOwnAlarm: boolean): void {
     const { scope, room } = this.#dependencies;
-    if (hasOwnAlarm) this.#standing = { ...rules.START, state: 'full', noQuorumMs: rules.CHECK_MS };
+    if (hasOwnAlarm)
+      this.#standing = {
+        ...rules.START,
+        state: 'full',
+        takesPuts: false,
+        noQuorumMs: rules.CHECK_MS,
+      };
     room.onStale = () => this.#checks.wake();
     scope.setInterval(() => this.#checks.isAwake || this.#startCheck(), IDLE_CHECK_MS);
     this.#startCheck();
@@ -59,18 +64,22 @@ export class SpaceMonitor {
     if (driver.isLeader || asksBack) others.ask();
     if (driver.isLeader) this.#checks.wake();
     return {
-      state: rules.STATES[this.#standing.state].room,
+      state: this.roomState,
       appliedIndex: backend.consistentIndex,
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
-      isSlow: service.cause === 'slow',
+      isSlow: service.isOut && service.cause !== 'full',
       refusesPuts: this.#standing.isAlarmOverdue,
       asksToWait: this.#standing.asksToWait && !service.isOut,
     };
   }
 
+  get roomState(): RoomState {
+    return this.#standing.state;
+  }
+
   get isFull(): boolean {
-    return !rules.takesPuts(this.#standing.state);
+    return !this.#standing.takesPuts;
   }
 
   /** Whether full disks leave no quorum for puts. */
@@ -98,7 +107,7 @@ export class SpaceMonitor {
   }
 
   #measure(): rules.Measurements {
-    const { room, others, driver, backend, service, owner } = this.#dependencies;
+    const { room, others, driver, backend, owner } = this.#dependencies;
     const appliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
     return {
       roomFor: (work) => room.measuredFor(work),
@@ -111,16 +120,21 @@ export class SpaceMonitor {
       lastIndex: driver.lastIndex,
       isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
       nowMs: this.#dependencies.scope.nowMs(),
-      hasCaughtUp: service.hasCaughtUp(this.#standing.state === 'returning', 'full'),
-      isOutOfService: service.isOut,
+      ...this.#service,
       ...owner.quorum(),
     };
+  }
+
+  get #service(): Pick<rules.Measurements, 'phase' | 'isOutOfService'> {
+    const { service } = this.#dependencies;
+    return { phase: service.phaseFor('full'), isOutOfService: service.isOut };
   }
 
   #act(now: rules.Measurements): void {
     const { scope, room, others, driver, service, owner, logger } = this.#dependencies;
     const standing = rules.nextStanding(this.#standing, now);
-    const decision = rules.decide(standing, now);
+    service.report('full', standing.fitness);
+    const decision = rules.decide(standing, { ...now, ...this.#service });
     const wasFull = this.isFull;
     this.#standing = standing;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
@@ -128,12 +142,10 @@ export class SpaceMonitor {
     if (driver.isLeader && decision.wantedBytes > 0 && room.decision.wantedBytes === 0)
       logger.warn('a request or the end of a lease is too large for the free disk space');
     room.follow(decision);
-    service.set(rules.STATES[standing.state].phase, 'full');
     const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     const isAnyOut = service.isOut || others.all.some((other) => other.isOutOfService);
     if (decision.isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();
     if (decision.raisesAlarm) owner.spaceExceeded();
-    else if (decision.betterOff.length > 0) owner.handOver(decision.betterOff);
     owner.spaceMeasured();
     if (!decision.isShort && !decision.lacksQuorum) return;
     this.#busyUntilMs = scope.nowMs() + 2 * rules.CHECK_MS;

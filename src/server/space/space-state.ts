@@ -1,8 +1,8 @@
 /** What a member does when disks fill, as a pure function. docs/internals-store.md has the rules in words. */
 import { invariant } from '../../base/invariant.js';
-import type { RoomReport } from '../../peer/index.js';
+import type { RoomReport, RoomState } from '../../peer/index.js';
 import { LEAVES_FREE_BYTES, type Work } from '../../storage/space-budget.js';
-import { LEAVING_MS } from '../service-state.js';
+import type { Fitness, ServicePhase } from '../service-state.js';
 
 /** Times are counted in checks, because a pause of the process says nothing about freeing. */
 export const CHECK_MS = 50;
@@ -10,17 +10,6 @@ export const CHECK_MS = 50;
 export const FULL_AFTER_MS = 1500;
 /** How long freeing or the alarm may take. A call that has waited so long can be answered before it times out. */
 export const PATIENCE_MS = 2 * FULL_AFTER_MS;
-
-/** Each state, with what the member reports of its disk, and whether it serves clients. */
-export const STATES = {
-  ample: { room: 'ample', phase: 'serving' },
-  tight: { room: 'tight', phase: 'serving' },
-  full: { room: 'full', phase: 'serving' },
-  leaving: { room: 'full', phase: 'leaving' },
-  out: { room: 'full', phase: 'out' },
-  returning: { room: 'tight', phase: 'out' },
-} as const;
-export type SpaceState = keyof typeof STATES;
 
 export interface Measurements {
   readonly roomFor: (work: Work) => number;
@@ -38,8 +27,8 @@ export interface Measurements {
   /** Many appends wait, and freeing all dead records would make room for puts. */
   readonly isOutpaced: boolean;
   readonly nowMs: number;
-  /** A linearizable read has succeeded since the member began to return. */
-  readonly hasCaughtUp: boolean;
+  /** As far as lack of room is the cause. */
+  readonly phase: ServicePhase;
   /** For whatever cause. */
   readonly isOutOfService: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
@@ -51,7 +40,10 @@ export interface Measurements {
 
 /** The state, and for how long its causes have held. */
 export const START = {
-  state: 'ample' as SpaceState,
+  state: 'ample' as RoomState,
+  fitness: 'follows' as Fitness,
+  /** It has room for puts, and is not out of service for lack of it. */
+  takesPuts: true,
   /** No room for puts, not counting the time of freeing. */
   stuckMs: 0,
   /** The committed entry that its clients wait for. Taking earlier ones does not help them, so `refusedMs` goes on. */
@@ -62,7 +54,6 @@ export const START = {
   asksToWait: false,
   /** Since when another member asks puts to wait. Clients wait by the clock, so this is not counted in checks. */
   askedSinceMs: Infinity,
-  leavingMs: 0,
   /** Full disks leave no quorum for puts. */
   noQuorumMs: 0,
   /** A leader that cannot log the alarm acts as if it had. */
@@ -80,42 +71,49 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
   const refusedMs = isBehind ? Math.max(0, last.refusedMs + stepMs) : 0;
   const hadReader = now.hasReader || (awaitedIndex > 0 && last.hadReader);
   const timed = { ...last, stuckMs, awaitedIndex, refusedMs, hadReader };
-  const state = stateOf(timed, now);
+  const fitness = fitnessOf(timed, now);
+  const state = stateOf(timed, fitness, now);
+  const takesPuts = state !== 'full' && now.phase === 'serving';
   const asksToWait = refusedIndex > 0 && !hasRoom && now.isOutpaced && (now.isFreeing || hadReader);
-  const leaves = isInService(last.state) && !isInService(state);
-  invariant(!leaves || isBehind, 'only a member that lacks committed entries leaves service');
-  invariant(role !== 'leader' || isInService(state), 'a leader is in service');
+  invariant(fitness !== 'cannot follow' || isBehind, 'only a member that lacks entries leaves');
   // One that is out of service for lack of room counts as full, also to itself, so that it returns if it is needed.
   const areFull = now.others.map(
     (other) => other.state === 'full' || (other.isOutOfService && !other.isSlow),
   );
-  if (role !== 'learner') areFull.push(!takesPuts(state));
+  if (role !== 'learner') areFull.push(!takesPuts);
   const withRoom = areFull.filter((isFull) => !isFull).length;
   const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
-  const leavingMs = state === 'leaving' ? last.leavingMs + CHECK_MS : 0;
   const isAlarmOverdue = role === 'leader' && noQuorumMs > (canLogAlarm(now) ? PATIENCE_MS : 0);
   const isAsked = now.others.some((other) => other.asksToWait);
   const askedSinceMs = isAsked ? Math.min(last.askedSinceMs, now.nowMs) : Infinity;
-  return { ...timed, state, asksToWait, askedSinceMs, leavingMs, noQuorumMs, isAlarmOverdue };
+  return {
+    ...timed,
+    state,
+    fitness,
+    takesPuts,
+    asksToWait,
+    askedSinceMs,
+    noQuorumMs,
+    isAlarmOverdue,
+  };
 }
 
-const isInService = (state: SpaceState): boolean => STATES[state].phase === 'serving';
 const canLogAlarm = ({ roomFor }: Measurements): boolean => roomFor('alarm') > 0;
-export const takesPuts = (state: SpaceState): boolean => state === 'ample' || state === 'tight';
 
-function stateOf(last: Standing, now: Measurements): SpaceState {
+function fitnessOf(last: Standing, now: Measurements): Fitness {
+  const isHopeless = last.stuckMs >= FULL_AFTER_MS && !now.isFreeing && !last.hadReader;
+  if (last.refusedMs >= (isHopeless ? 5 * CHECK_MS : PATIENCE_MS) && now.refusedIndex > 0)
+    return 'cannot follow';
+  const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
+  return mayReturn ? 'follows' : 'unwell';
+}
+
+function stateOf(last: Standing, fitness: Fitness, now: Measurements): RoomState {
+  if (now.phase !== 'serving') return fitness === 'follows' ? 'tight' : 'full';
   const isExhausted = last.stuckMs >= FULL_AFTER_MS;
-  if (now.role !== 'leader') {
-    const waitMs = isExhausted && !now.isFreeing && !last.hadReader ? 5 * CHECK_MS : PATIENCE_MS;
-    if (isInService(last.state) && last.refusedMs >= waitMs) return 'leaving';
-    if (last.state === 'leaving') return last.leavingMs < LEAVING_MS ? 'leaving' : 'out';
-    const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
-    if (!isInService(last.state) && !mayReturn) return 'out';
-    if (!isInService(last.state) && !now.hasCaughtUp) return 'returning';
-  }
   // It stays full until optional work has room again, so that the alarm is not raised on and off.
-  const wasFull = !takesPuts(last.state);
+  const wasFull = !last.takesPuts;
   const lacksRoom = now.roomFor(wasFull ? 'optional' : 'put') <= 0;
   const refuses = now.role !== 'leader' && now.wantedBytes > 0;
   if ((lacksRoom || refuses) && (wasFull || isExhausted)) return 'full';
@@ -152,7 +150,7 @@ export function decide(standing: Standing, now: Measurements): SpaceDecision {
   const { wantedBytes } = now;
   const quorumBytes = now.role === 'leader' ? underWayBytes(standing, now) : Infinity;
   const leftBytes = Math.min(now.roomFor('put'), quorumBytes) - now.promisedBytes;
-  const isShort = leftBytes <= 0 || wantedBytes > 0 || !takesPuts(standing.state);
+  const isShort = leftBytes <= 0 || wantedBytes > 0 || !standing.takesPuts;
   const isAlarmDue = raisesAlarm(standing, now);
   const handsOver = now.role === 'leader' && isShort && quorumBytes > 0 && !isAlarmDue;
   return {
@@ -175,10 +173,10 @@ function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
   return now.role === 'leader' && noQuorumMs > 0 && canCommit;
 }
 
-export function followerWork({ state, stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
+export function followerWork({ stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
   // It gives the leader time for the alarm. Then it uses its reserve, because only a later entry can help it.
   const isWedged = stuckMs >= PATIENCE_MS && !now.isFreeing;
-  if (state === 'leaving' || (isWedged && noQuorumMs > 0 && !now.hasReader)) return 'deletion';
+  if (now.phase === 'leaving' || (isWedged && noQuorumMs > 0 && !now.hasReader)) return 'deletion';
   return isWedged || now.quorumSize === 1 ? 'catchUp' : 'put';
 }
 

@@ -263,6 +263,11 @@ export class Backend {
     this.#store.queue.stop(this.#failure);
   }
 
+  /** The last entry whose records are in LevelDB. */
+  get flushedIndex(): number {
+    return this.#store.queue.flushed.index;
+  }
+
   /** Number of bytes that are not in LevelDB yet. */
   get unflushedBytes(): number {
     return this.#store.queue.unflushedBytes;

@@ -13,13 +13,11 @@ import {
   ProposalDroppedError,
   RawNode,
 } from '../../../src/raft/index.js';
-import {
-  ConfChangeApplier,
-  Leadership,
-  MembershipChanges,
-} from '../../../src/server/membership/index.js';
+import { Leadership } from '../../../src/server/leadership/leadership.js';
+import { ConfChangeApplier, MembershipChanges } from '../../../src/server/membership/index.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { well } from '../leadership/members.js';
 
 const TICK_MS = 100;
 const ELECTION_TICKS = 10;
@@ -87,19 +85,27 @@ class GroupMember {
       proposeConfChange: (change: AnyConfChange) => node.proposeConfChange(change),
       transferLeader: (transferee: bigint) => node.transferLeader(transferee),
     };
+    const members = () => {
+      const running = cluster.votingMembers().flatMap(({ id }) => group.find(id)?.id ?? []);
+      return running.map((each) => well(each, running, { isReported: each === id }));
+    };
     this.leadership = new Leadership(
       {
-        localId: id,
+        memberId: id,
         tickMs: TICK_MS,
-        electionTimeoutMs: TICK_MS * ELECTION_TICKS,
+        electionTicks: ELECTION_TICKS,
         timeoutMs: TIMEOUT_MS,
+        priority: 0,
       },
       {
-        clock,
+        scope: clock.scope,
         logger,
         cluster,
         driver,
-        peers,
+        node,
+        health: { members, hasReports: false, test() {} },
+        room: { decision: { betterOff: [] } },
+        queries: { fact: () => Promise.reject(new Error('nobody has a priority')) },
       },
     );
     this.changes = new MembershipChanges(

@@ -171,7 +171,7 @@ test('an append is in flight until its commit, or the end of the leadership', as
   answer(MessageType.appendResponse, 3);
   assert.equal(driver.isAppendInFlight, false);
   driver.propose([Buffer.from('b')]);
-  driver.stepDown();
+  driver.receive([createMessage({ type: MessageType.heartbeat, from: 2n, to: 1n, term: 9 })]);
   assert.equal(driver.isAppendInFlight, false);
 });
 

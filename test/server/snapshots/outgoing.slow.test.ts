@@ -57,6 +57,7 @@ async function createSender(test: TestContext) {
     scope: clock.scope,
     holds,
     formats: { takesFiles: async () => false },
+    testLink: async () => true,
     node: { matchIndex: () => member.matchIndex },
     logger: silentLogger,
     transport: {

@@ -8,6 +8,7 @@ import { AHEAD_OF_DISKS, CUTS, FULL_DISKS } from '../themes.js';
 import { instead, type PlantedBug } from './plant.js';
 
 const { takeRefusal } = DiskRoom.prototype;
+const { report } = ServiceState.prototype;
 const { submit, termApplied } = Proposals.prototype;
 
 export const STORE_IS_AHEAD = instead(Backend.prototype, 'follow', { value() {} });
@@ -31,7 +32,11 @@ export const SERVICE_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: FULL_DISKS,
   },
   'a member that has caught up stays out of service': {
-    plant: instead(ServiceState.prototype, 'hasCaughtUp', { value: () => false }),
+    plant: instead(ServiceState.prototype, 'report', {
+      value(this: ServiceState, ...[cause, fitness]: Parameters<typeof report>) {
+        report.call(this, cause, fitness === 'follows' ? 'unwell' : fitness);
+      },
+    }),
     bias: FULL_DISKS,
   },
   'the store is written ahead of the WAL': { plant: STORE_IS_AHEAD, bias: AHEAD_OF_DISKS },

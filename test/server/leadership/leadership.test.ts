@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Member } from '../../../src/membership/index.js';
-import { Leadership } from '../../../src/server/membership/index.js';
+import type { MemberHealth } from '../../../src/proto/generated/healthpb.js';
+import { Leadership } from '../../../src/server/leadership/leadership.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { well } from './members.js';
 
 const member = (id: bigint, isLearner = false): Member => ({
   id,
@@ -14,26 +16,50 @@ const member = (id: bigint, isLearner = false): Member => ({
   clientUrls: [],
 });
 
-/** Member 1, which leads, and others that are reached since then; what is transferred to whom. */
-function createLeadership(activeSinceMs: ReadonlyMap<bigint, number>, members: readonly Member[]) {
+const SLOW = { walStallMs: 300 };
+
+/** Member 1, which leads, and those that are heard; what is transferred to whom. */
+function createLeadership(
+  heard: ReadonlyMap<bigint, Partial<MemberHealth>>,
+  members: readonly Member[],
+) {
   const clock = new ManualClock();
   const cluster = unsavedCluster(members);
-  const raft = { leader: 1n, transferees: [] as bigint[] };
+  const raft = {
+    leader: 1n,
+    get isLeader() {
+      return raft.leader === 1n;
+    },
+    leadsAlone: false,
+    hasStandIn: false,
+    transferees: [] as bigint[],
+    testCount: 0,
+  };
+  const healthOf = ({ id, isLearner }: Member) =>
+    well(id, [...heard.keys()], {
+      isLearner,
+      isHeard: heard.has(id) || id === 1n || id === raft.leader,
+      isReported: raft.isLeader || id === 1n,
+      ...heard.get(id),
+    });
   const leadership = new Leadership(
-    { localId: 1n, tickMs: 100, electionTimeoutMs: 1000, timeoutMs: 7000 },
+    { memberId: 1n, tickMs: 100, electionTicks: 10, timeoutMs: 7000, priority: 0 },
     {
-      clock,
+      scope: clock.scope,
       logger: silentLogger,
       cluster,
-      driver: {
-        get leader() {
-          return raft.leader;
-        },
-        transferLeader: (transferee) => void raft.transferees.push(transferee),
+      node: raft,
+      driver: { transferLeader: (transferee) => void raft.transferees.push(transferee) },
+      health: {
+        members: () => members.map(healthOf),
+        hasReports: true,
+        test: () => void raft.testCount++,
       },
-      peers: { activeSinceMs: (id) => activeSinceMs.get(id) },
+      room: { decision: { betterOff: [] } },
+      queries: { fact: () => assert.fail('nobody has a priority') },
     },
   );
+  clock.setInterval(() => leadership.tick(), 100);
   return { clock, leadership, raft };
 }
 
@@ -92,13 +118,13 @@ describe('moving the leadership', () => {
 });
 
 describe('leaving the leadership before a stop', () => {
-  it('goes to the voter that has been reached longest', async () => {
-    const since = new Map([
-      [2n, 500],
-      [3n, 400],
-      [4n, 1],
+  it('goes to the best voter', async () => {
+    const heard = new Map<bigint, Partial<MemberHealth>>([
+      [2n, SLOW],
+      [3n, {}],
+      [4n, {}],
     ]);
-    const { clock, leadership, raft } = createLeadership(since, members);
+    const { clock, leadership, raft } = createLeadership(heard, members);
     const leaving = leadership.transferOnStop();
     assert.equal(await after(clock, 100, leaving), 'waits');
     assert.deepEqual(raft.transferees, [3n]);
@@ -107,7 +133,7 @@ describe('leaving the leadership before a stop', () => {
   });
 
   it('does not hold up a member for long', async () => {
-    const { clock, leadership } = createLeadership(new Map([[2n, 500]]), members);
+    const { clock, leadership } = createLeadership(new Map([[2n, {}]]), members);
     assert.equal(await after(clock, 2200, leadership.transferOnStop()), 'done');
   });
 
@@ -115,8 +141,8 @@ describe('leaving the leadership before a stop', () => {
     const alone = createLeadership(new Map(), [member(1n), member(4n, true)]);
     await alone.leadership.transferOnStop();
     const cut = createLeadership(new Map(), members);
-    await cut.leadership.transferOnStop();
-    const follower = createLeadership(new Map([[2n, 1]]), members);
+    assert.equal(await after(cut.clock, 300, cut.leadership.transferOnStop()), 'done');
+    const follower = createLeadership(new Map([[2n, {}]]), members);
     follower.raft.leader = 2n;
     await follower.leadership.transferOnStop();
     for (const { raft } of [alone, cut, follower]) assert.deepEqual(raft.transferees, []);
@@ -125,7 +151,7 @@ describe('leaving the leadership before a stop', () => {
 
 describe('taking the leadership from a member that is to be removed', () => {
   it('makes this member the leader', async () => {
-    const { clock, leadership, raft } = createLeadership(new Map([[3n, 1]]), members);
+    const { clock, leadership, raft } = createLeadership(new Map([[3n, {}]]), members);
     raft.leader = 2n;
     const taking = leadership.takeFrom(2n);
     assert.equal(await after(clock, 100, taking), 'waits');
@@ -136,22 +162,54 @@ describe('taking the leadership from a member that is to be removed', () => {
 
   it('finds another one if this member is the one to go, also of two', async () => {
     const pair = [member(1n), member(2n)];
-    const { clock, leadership, raft } = createLeadership(new Map([[2n, 1]]), pair);
+    const { clock, leadership, raft } = createLeadership(new Map([[2n, {}]]), pair);
     const taking = leadership.takeFrom(1n);
+    assert.equal(await after(clock, 100, taking), 'waits');
     raft.leader = 2n;
     assert.equal(await after(clock, 200, taking), 'done');
     assert.deepEqual(raft.transferees, [2n]);
   });
 
   it('does not hold up the removal of one that does not let go', async () => {
-    const { clock, leadership } = createLeadership(new Map([[2n, 1]]), members);
+    const { clock, leadership } = createLeadership(new Map([[2n, {}]]), members);
     assert.equal(await after(clock, 2200, leadership.takeFrom(1n)), 'done');
   });
 
   it('is nothing if another one leads, or nobody is there', async () => {
-    const { leadership, raft } = createLeadership(new Map(), members);
+    const { clock, leadership, raft } = createLeadership(new Map(), members);
     await leadership.takeFrom(2n);
-    await leadership.takeFrom(1n);
+    assert.equal(await after(clock, 300, leadership.takeFrom(1n)), 'done');
     assert.deepEqual(raft.transferees, []);
+  });
+});
+
+describe('a leader that has a better member', () => {
+  const preferred = () =>
+    new Map<bigint, Partial<MemberHealth>>([
+      [2n, { priority: 1 }],
+      [3n, {}],
+    ]);
+  const forever = new Promise<void>(() => {});
+
+  it('hands over only if that lasts for an election timeout', async () => {
+    const heard = preferred();
+    const { clock, raft } = createLeadership(heard, members);
+    await after(clock, 1000, forever);
+    heard.set(2n, {});
+    await after(clock, 3000, forever);
+    assert.deepEqual([raft.transferees, raft.testCount], [[], 10]);
+    heard.set(2n, { priority: 1 });
+    await after(clock, 1100, forever);
+    assert.deepEqual(raft.transferees, [2n]);
+  });
+
+  it('pauses longer after each transfer, up to a minute', async () => {
+    const { clock, raft } = createLeadership(preferred(), members);
+    const seconds: number[] = [];
+    for (let second = 1; second <= 205; second++) {
+      await after(clock, 1000, forever);
+      if (raft.transferees.splice(0).length > 0) seconds.push(second);
+    }
+    assert.deepEqual(seconds, [2, 8, 19, 40, 81, 142, 203]);
   });
 });

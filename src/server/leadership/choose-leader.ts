@@ -1,0 +1,159 @@
+/** Who should lead, as a pure function. docs/internals-raft.md has the rules in words. */
+import { Intake, type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
+
+/** Disks of one kind take turns at being the slowest, so a better one must be this many times as quick. */
+const QUICKER_DISK = 4;
+/** A new WAL segment takes about so many writes. If they lasted an election timeout, the successor would hand over again. */
+const WRITES_PER_SEGMENT = 4;
+
+export interface Situation {
+  readonly members: readonly MemberHealth[];
+  readonly leaderId: bigint;
+  readonly quorumSize: number;
+  /** A witness lets the other of two voters go on alone. */
+  readonly hasStandIn: boolean;
+  readonly electionTimeoutMs: number;
+  /** The leader stops, or is removed. */
+  readonly mustGo: boolean;
+  /** The members with more room than a leader that is short of it. */
+  readonly betterOff: readonly bigint[];
+  /** Only disks and links that have passed a test count. Otherwise the answer is the best that can be hoped for. */
+  readonly isTested: boolean;
+  /** The last transfer went to this member. If that has failed, an equal one comes first. */
+  readonly lastTried: bigint;
+}
+
+export type Reason = 'must go' | 'disk' | 'commits nothing' | 'space' | 'link' | 'priority';
+
+export interface Choice {
+  readonly id: bigint;
+  readonly reason: Reason;
+  /** The successor cannot get the end of the leader's log, and is elected without it. */
+  readonly isForced: boolean;
+}
+
+/** Undefined if the leader should stay. */
+export function chooseLeader(situation: Situation): Choice | undefined {
+  const leader = situation.members.find(({ id }) => id === situation.leaderId);
+  if (leader === undefined) return undefined;
+  const prospects = new Prospects(situation, leader);
+  const choices = situation.members.flatMap((member) => {
+    const isForced = member.intake !== Intake.CURRENT && !prospects.commits(leader);
+    const reason = prospects.isElectable(member, isForced) && prospects.advantageOf(member);
+    return reason ? { id: member.id, reason, isForced, rank: prospects.rankOf(member) } : [];
+  });
+  const [best] = choices.sort((a, b) => compare(b.rank, a.rank));
+  return best && { id: best.id, reason: best.reason, isForced: best.isForced };
+}
+
+/** What each member could do as the leader. */
+class Prospects {
+  readonly #situation: Situation;
+  readonly #leader: MemberHealth;
+
+  constructor(situation: Situation, leader: MemberHealth) {
+    this.#situation = situation;
+    this.#leader = leader;
+  }
+
+  /** It needs a quorum's syncs, its own among them. Without the leader's log, it gets no vote from a longer one. */
+  isElectable(member: MemberHealth, isForced: boolean): boolean {
+    const { isLearner, isHeard, mayLead, intake } = member;
+    const catchesUp = intake === Intake.LAGGING && this.#situation.mustGo;
+    if (member === this.#leader || isLearner || !isHeard || !mayLead) return false;
+    if (intake !== Intake.CURRENT && !isForced && !catchesUp) return false;
+    const votes = (voter: MemberHealth): boolean =>
+      this.#syncs(voter, member) && !(isForced && compare(logOf(voter), logOf(member)) > 0);
+    return votes(member) && this.#hasQuorum(member, votes);
+  }
+
+  /** A member that gets nothing now would get entries over a link that works, unless they are on a disk that hangs. */
+  commits(member: MemberHealth): boolean {
+    const acknowledges = (voter: MemberHealth): boolean => {
+      if (voter.intake === Intake.NONE) return voter.room > 0 && !member.diskHangs;
+      // Its memory may be full of entries that cannot be committed without the leader's WAL.
+      const isHeldUp = voter === member && this.#leader.wal === WalSpeed.TOO_SLOW;
+      return voter.intake === Intake.CURRENT || isHeldUp;
+    };
+    return this.#hasQuorum(member, (voter) => this.#syncs(voter, member) && acknowledges(voter));
+  }
+
+  /** Why it is strictly better than the leader. No later reason undoes an earlier one, so the leadership cannot circle. */
+  advantageOf(member: MemberHealth): Reason | undefined {
+    const { mustGo, betterOff, electionTimeoutMs } = this.#situation;
+    const leader = this.#leader;
+    if (mustGo) return 'must go';
+    if (!this.commits(member)) return undefined;
+    if (!this.commits(leader)) return leader.diskHangs ? 'disk' : 'commits nothing';
+    if (leader.diskHangs && QUICKER_DISK * stallMsOf(member) <= stallMsOf(leader)) return 'disk';
+    if (betterOff.includes(member.id)) return 'space';
+    const isSlower =
+      member.walStallMs > Math.max(leader.walStallMs, electionTimeoutMs / WRITES_PER_SEGMENT);
+    const isWorse = member.isBehind || isSlower || member.room < leader.room;
+    if (!member.isReported || isWorse || !this.#canBeDialed(member)) return undefined;
+    if (this.#votersAt(member).length > this.#votersAt(leader).length) return 'link';
+    const isLost = (other: MemberHealth): boolean =>
+      this.#areLinked(leader, other) && !this.#areLinked(member, other);
+    const isPreferred = member.priority > leader.priority;
+    return isPreferred && !this.#situation.members.some(isLost) ? 'priority' : undefined;
+  }
+
+  rankOf(member: MemberHealth): number[] {
+    return [
+      Number(this.commits(member)),
+      -member.intake,
+      member.room,
+      Number(this.#canBeDialed(member)),
+      this.#votersAt(member).length,
+      Number(member.id !== this.#situation.lastTried),
+      Number(member.isReported),
+      member.priority,
+      -stallMsOf(member),
+      ...logOf(member),
+    ];
+  }
+
+  /** Renewals of leases reach a leader only if it can. */
+  #canBeDialed({ id }: MemberHealth): boolean {
+    return !this.#leader.isReported || this.#leader.connected.includes(id);
+  }
+
+  #hasQuorum(member: MemberHealth, counts: (voter: MemberHealth) => boolean): boolean {
+    const { quorumSize, hasStandIn } = this.#situation;
+    const needed = hasStandIn && member !== this.#leader ? 1 : quorumSize;
+    return this.#votersAt(member).filter(counts).length >= needed;
+  }
+
+  #votersAt(member: MemberHealth): MemberHealth[] {
+    const { members } = this.#situation;
+    return members.filter((other) => !other.isLearner && this.#areLinked(member, other));
+  }
+
+  /** Raft works if one of the two can dial the other. The leader's own links show in what arrives. */
+  #areLinked(a: MemberHealth, b: MemberHealth): boolean {
+    const { isTested, mustGo } = this.#situation;
+    if (a === b) return true;
+    const hasPassed = isTested && (a.reached.includes(b.id) || b.reached.includes(a.id));
+    if (a === this.#leader || b === this.#leader)
+      return hasPassed || (a.intake !== Intake.NONE && b.intake !== Intake.NONE);
+    if (!a.isReported && !b.isReported) return a.isHeard && b.isHeard;
+    if (isTested && !mustGo) return hasPassed;
+    return a.connected.includes(b.id) || b.connected.includes(a.id);
+  }
+
+  /** The leader gets the benefit of the doubt. Of a voter that it does not hear, only `member` can know. */
+  #syncs(voter: MemberHealth, member: MemberHealth): boolean {
+    const needsProof = this.#situation.isTested && member !== this.#leader;
+    if (!voter.isHeard) return !needsProof || member.storing.includes(voter.id);
+    return needsProof ? voter.wal === WalSpeed.QUICK : voter.wal !== WalSpeed.TOO_SLOW;
+  }
+}
+
+const logOf = ({ logTerm, logIndex }: MemberHealth): number[] => [logTerm, logIndex];
+const stallMsOf = (member: MemberHealth): number =>
+  Math.max(member.walStallMs, member.storeStallMs);
+
+/** By the first numbers that differ. */
+function compare(a: readonly number[], b: readonly number[]): number {
+  return a.map((value, at) => value - (b[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
+}

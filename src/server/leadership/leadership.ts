@@ -1,0 +1,232 @@
+import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import { backOffMs, type Scope } from '../../base/scope.js';
+import { type Cluster, formatId } from '../../membership/index.js';
+import type { ClusterQueries } from '../../peer/index.js';
+import type { MemberHealth } from '../../proto/generated/healthpb.js';
+import { NO_NODE, type RaftView } from '../../raft/index.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
+import type { SpaceDecision } from '../space/space-state.js';
+import { type Choice, chooseLeader, type Reason, type Situation } from './choose-leader.js';
+import type { Health } from './health.js';
+
+/** In election timeouts. A transfer that fails blocks writes for one. */
+const PAUSES = { first: 5, longest: 60 };
+/** How often a member with a priority asks a leader that sends no reports for its own. */
+const PRIORITY_CHECK_MS = 5000;
+
+const BECAUSE: Record<Reason, string> = {
+  'must go': 'this member gives it up',
+  disk: 'the disk hangs',
+  'commits nothing': 'this member commits nothing, and another one could',
+  space: 'the disk is short of space',
+  link: 'another member reaches more voters',
+  priority: 'another member has a higher priority',
+};
+
+export interface LeadershipOptions {
+  readonly memberId: bigint;
+  readonly tickMs: number;
+  /** After so many ticks Raft cancels a transfer. */
+  readonly electionTicks: number;
+  /** How long a client waits for a transfer. */
+  readonly timeoutMs: number;
+  /** `--leader-priority` */
+  readonly priority: number;
+}
+
+export interface LeadershipDependencies {
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly cluster: Pick<Cluster, 'member' | 'votingMembers' | 'quorumSize'>;
+  readonly driver: Pick<RaftDriver, 'transferLeader'>;
+  readonly node: Pick<RaftView, 'isLeader' | 'leader' | 'leadsAlone' | 'hasStandIn'>;
+  readonly health: Pick<Health, 'members' | 'hasReports' | 'test'>;
+  readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
+  readonly queries: Pick<ClusterQueries, 'fact'>;
+}
+
+/**
+ * Makes every transfer of the leadership. Unless a client names the successor, `chooseLeader` does, in three steps:
+ *
+ * 1. At each tick the leader asks who might be better, going by what is known without any test.
+ * 2. While there is such a member, all test their WALs and links, and the leader asks again with the results.
+ * 3. It hands over at once for its own disk. Other reasons must last for an election timeout, in which its own tests can refute them.
+ */
+export class Leadership {
+  readonly #options: LeadershipOptions;
+  readonly #dependencies: LeadershipDependencies;
+  readonly #electionTimeoutMs: number;
+  /** For how long there has been a better member. */
+  #betterTicks = 0;
+  /** Transfers for which somebody waits. */
+  #awaitedCount = 0;
+  /** The transfers that this member has begun by itself, each soon after the one before. */
+  #recent = { count: 0, lastId: NO_NODE, pausedUntilMs: -Infinity };
+
+  constructor(options: LeadershipOptions, dependencies: LeadershipDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.#electionTimeoutMs = options.electionTicks * options.tickMs;
+  }
+
+  start(): void {
+    if (this.#options.priority <= 0) return;
+    this.#dependencies.scope.every(PRIORITY_CHECK_MS, () => this.#claimPriority());
+  }
+
+  tick(): void {
+    const { node, health } = this.#dependencies;
+    const mayHaveBetter = node.isLeader && this.#isFree && this.#choose({}) !== undefined;
+    if (mayHaveBetter) health.test();
+    const choice = mayHaveBetter ? this.#choose({ isTested: true }) : undefined;
+    this.#betterTicks = choice === undefined ? 0 : this.#betterTicks + 1;
+    const isOwnTrouble = choice?.reason === 'disk' || choice?.reason === 'space';
+    if (choice && (isOwnTrouble || this.#betterTicks > this.#options.electionTicks))
+      this.#handOver(choice);
+  }
+
+  /**
+   * Makes `transferee` the leader instead of this member; resolves when that has happened.
+   * @throws EtcdError NotLeader, BadLeaderTransferee; RpcError if it takes too long
+   */
+  async moveTo(transferee: bigint): Promise<void> {
+    const { cluster, node } = this.#dependencies;
+    if (!node.isLeader) throw new EtcdError('NotLeader');
+    const member = cluster.member(transferee);
+    if (member === undefined || member.isLearner) throw new EtcdError('BadLeaderTransferee');
+    await this.#transfer({ id: transferee, isForced: false }, this.#options.timeoutMs);
+  }
+
+  /** If this member is the leader, another one takes over. Never fails, and takes little more than three election timeouts. */
+  async transferOnStop(): Promise<void> {
+    const { cluster, node, logger } = this.#dependencies;
+    const fields = { 'local-member-id': formatId(this.#options.memberId) };
+    if (!node.isLeader) {
+      logger.info('skipped leadership transfer; local server is not leader', {
+        ...fields,
+        'current-leader-member-id': formatId(node.leader),
+      });
+    } else if (cluster.votingMembers().length <= 1) {
+      logger.info('skipped leadership transfer for single voting member cluster', fields);
+    } else await this.takeFrom(this.#options.memberId);
+  }
+
+  /**
+   * The same for the member `id`. Call it before that is removed, or requests that are forwarded to a leader which is no
+   * longer a member would be lost.
+   */
+  async takeFrom(id: bigint): Promise<void> {
+    const { node, logger } = this.#dependencies;
+    try {
+      const choice = await this.#successorOf(id);
+      if (node.leader !== id) return;
+      if (choice === undefined) throw new EtcdError('Unhealthy');
+      await this.#transfer(choice, 2 * this.#electionTimeoutMs);
+    } catch (error) {
+      logger.warn('leadership transfer failed', {
+        'local-member-id': formatId(this.#options.memberId),
+        'leader-member-id': formatId(id),
+        error: errorText(error),
+      });
+    }
+  }
+
+  /** Only the leader can have the others tested. A new one knows nothing about them for two ticks. */
+  async #successorOf(id: bigint): Promise<Choice | undefined> {
+    const { scope, node, health } = this.#dependencies;
+    const { tickMs, electionTicks } = this.#options;
+    for (let ticks = 0; node.leader === id && ticks <= electionTicks + 2; ticks++) {
+      const choice = this.#choose({ mustGo: true, isTested: node.isLeader });
+      const isHopeless = ticks >= 2 && this.#choose({ mustGo: true }) === undefined;
+      if (choice !== undefined || isHopeless || !node.isLeader) return choice;
+      health.test();
+      await scope.sleep(tickMs);
+    }
+    return undefined;
+  }
+
+  /** An etcd or a kvorum up to 0.5.0 does not hand over for a priority, but it does when it is asked. */
+  async #claimPriority(): Promise<void> {
+    const { cluster, node, health, queries } = this.#dependencies;
+    const { leader } = node;
+    const urls = cluster.member(leader)?.peerUrls;
+    if (urls === undefined || node.isLeader || health.hasReports) return;
+    const facts = [queries.fact(urls, 'leaderPriority'), queries.fact(urls, 'reachable')] as const;
+    const [priority = 0, reachable] = await Promise.all(facts).catch(() => [Infinity] as const);
+    if (priority >= this.#options.priority || node.leader !== leader || !this.#isFree) return;
+    const withPriority = (member: MemberHealth): MemberHealth =>
+      member.id === leader ? { ...member, priority } : member;
+    const all = health.members((id) => id === leader || reachable?.includes(id) !== false);
+    const choice = this.#choose({ members: all.map(withPriority) });
+    if (choice?.id === this.#options.memberId) this.#handOver(choice);
+  }
+
+  get #isFree(): boolean {
+    const { scope } = this.#dependencies;
+    return this.#awaitedCount === 0 && scope.nowMs() >= this.#recent.pausedUntilMs;
+  }
+
+  #choose(given: Partial<Situation>): Choice | undefined {
+    const { cluster, node, health, room } = this.#dependencies;
+    // The witness would not let the other one lead.
+    if (node.leadsAlone) return undefined;
+    return chooseLeader({
+      members: health.members(),
+      leaderId: node.leader,
+      quorumSize: cluster.quorumSize(),
+      hasStandIn: node.hasStandIn,
+      electionTimeoutMs: this.#electionTimeoutMs,
+      mustGo: false,
+      betterOff: room.decision.betterOff,
+      isTested: false,
+      lastTried: this.#recent.lastId,
+      ...given,
+    });
+  }
+
+  #handOver(choice: Choice): void {
+    const { scope, logger } = this.#dependencies;
+    const firstMs = PAUSES.first * this.#electionTimeoutMs;
+    const longestMs = PAUSES.longest * this.#electionTimeoutMs;
+    const isSoon = scope.nowMs() < this.#recent.pausedUntilMs + 2 * longestMs;
+    const count = isSoon ? this.#recent.count + 1 : 1;
+    const pausedUntilMs = scope.nowMs() + backOffMs({ firstMs, longestMs }, count);
+    this.#recent = { count, lastId: choice.id, pausedUntilMs };
+    const fields = { 'transferee-member-id': formatId(choice.id) };
+    const level = choice.reason === 'priority' ? 'info' : 'warn';
+    logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
+    this.#transfer(choice, 2 * this.#electionTimeoutMs).catch((error: unknown) => {
+      if (!scope.isClosed)
+        logger.warn('leadership transfer failed', { ...fields, error: errorText(error) });
+    });
+  }
+
+  async #transfer({ id, isForced }: Omit<Choice, 'reason'>, timeoutMs: number): Promise<void> {
+    const { scope, driver, node, logger } = this.#dependencies;
+    const { memberId, tickMs } = this.#options;
+    const fields = { 'local-member-id': formatId(memberId), 'transferee-member-id': formatId(id) };
+    const former = formatId(node.leader);
+    logger.info('leadership transfer starting', { ...fields, 'current-leader-member-id': former });
+    const startMs = scope.nowMs();
+    driver.transferLeader(id, isForced);
+    this.#awaitedCount++;
+    try {
+      while (node.leader !== id) {
+        // etcd has no status code for this error.
+        if (scope.nowMs() - startMs >= timeoutMs) throw new RpcError(GrpcCode.unknown, TOO_LONG);
+        await scope.sleep(tickMs);
+      }
+    } finally {
+      this.#awaitedCount--;
+    }
+    logger.info('leadership transfer finished', {
+      ...fields,
+      'old-leader-member-id': former,
+      'new-leader-member-id': formatId(id),
+      took: `${(scope.nowMs() - startMs).toFixed(3)}ms`,
+    });
+  }
+}
+
+const TOO_LONG = 'etcdserver: request timed out, leader transfer took too long';

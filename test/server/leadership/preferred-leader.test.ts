@@ -1,0 +1,76 @@
+/** `--leader-priority`, in virtual time. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { MessageType } from '../../../src/raft/index.js';
+import { Health } from '../../../src/server/leadership/health.js';
+import { RaftDriver } from '../../../src/server/replication/raft-driver.js';
+import { serverOf, start } from '../sick-scene.js';
+
+for (const sendsReports of [true, false]) {
+  describe(`a member with a priority, whose leader ${sendsReports ? 'is a kvorum' : 'sends no reports'}`, () => {
+    /** It has just started again, with its priority. */
+    async function startPreferred(
+      context: it.TestContext,
+      before: (scene: Awaited<ReturnType<typeof start>>) => void = () => {},
+    ) {
+      if (!sendsReports)
+        context.mock.method(Health.prototype, 'sending', (message: never) => message);
+      const scene = await start();
+      const transfers = context.mock.method(RaftDriver.prototype, 'transferLeader');
+      scene.follower.configure({ leaderPriority: 5 });
+      scene.follower.kill();
+      before(scene);
+      scene.follower.start();
+      const leads = () => scene.follower.server?.isLeader === true;
+      return { ...scene, leads, transferCount: () => transfers.mock.callCount() };
+    }
+
+    it('takes over, but not again for a minute after it has lost the leadership', async (context) => {
+      const { cluster, follower, third, leads } = await startPreferred(context);
+      await cluster.run(7000);
+      assert.ok(leads());
+      await cluster.settle(serverOf(follower).leadership.moveTo(serverOf(third).memberId));
+      await cluster.run(58_000);
+      assert.ok(!leads());
+      await cluster.run(9000);
+      assert.ok(leads());
+    });
+
+    it('does not stop all writes to take over while it is far behind', async (context) => {
+      const { cluster, follower, leader, load, leads, transferCount } = await startPreferred(
+        context,
+        ({ cluster, follower }) => {
+          const { name } = follower;
+          cluster.network.loses = ({ type, to }) =>
+            type === MessageType.append &&
+            to === cluster.machines.find((each) => each.name === name)?.server?.memberId;
+        },
+      );
+      assert.ok((await load(12_000, () => [leader])).longestMs < 50);
+      assert.equal(transferCount(), 0);
+      cluster.network.healAll();
+      await cluster.until(leads);
+      assert.ok(serverOf(follower).store.revision > 600);
+    });
+
+    it('is tried less and less often if it cannot take over', async (context) => {
+      const { cluster, transferCount } = await startPreferred(context, ({ cluster }) => {
+        cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
+      });
+      await cluster.run(70_000);
+      assert.equal(transferCount(), 4);
+    });
+
+    it('leaves a member that it does not reach its leader, unless that has lost it too', async (context) => {
+      const { cluster, third, leads } = await startPreferred(
+        context,
+        ({ cluster, follower, third }) => cluster.network.cut(follower.name, third.name),
+      );
+      await cluster.run(20_000);
+      assert.ok(!leads());
+      third.kill();
+      await cluster.run(7000);
+      assert.ok(leads());
+    });
+  });
+}
