@@ -12,9 +12,12 @@ import { withoutTestDisk } from './cluster.js';
 import { type Contender, flagsFor } from './contenders.js';
 import { countAppliedTwice, read, SteadyClient, write } from './steady-client.js';
 import { SlowDisk } from './surroundings/disk.js';
+import { inGroup, type LinkEnd } from './surroundings/network.js';
 
 const WARM_UP = { callersPerMember: 8, rounds: 100 };
 const HEALTHY = { syncMs: 0, ioMs: 0, megabytesPerSecond: 0 };
+/** Each member runs in a group of its own, from this id on. */
+const FIRST_GROUP_ID = 60_001;
 
 export type Role = 'leader' | 'follower';
 
@@ -73,6 +76,11 @@ export function startClient(
   return steady;
 }
 
+export function linkEndOf({ cluster }: Scene, member: ClusterMember): LinkEnd {
+  const groupId = FIRST_GROUP_ID + cluster.members.indexOf(member);
+  return { groupId, peerPort: Number(new URL(member.peerUrl).port) };
+}
+
 async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cluster> {
   while (disks.length < 3) disks.push(await SlowDisk.mount());
   const paths = disks.map(({ directory }) => join(directory, 'data'));
@@ -80,13 +88,17 @@ async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cl
   return Cluster.start(cleanup, {
     size: 3,
     flags: flagsFor(options.contender, options.kvorumFlags),
-    programs: paths.map(() => programOf(cleanup, options)),
+    programs: paths.map((_, index) => programOf(cleanup, options, FIRST_GROUP_ID + index)),
     memberFlags: paths.map((path) => [`--data-dir=${path}`]),
   });
 }
 
-function programOf(cleanup: Cleanup, { contender, limitBytes }: SceneOptions): Program {
-  const program = withoutTestDisk(contender.program);
+function programOf(
+  cleanup: Cleanup,
+  { contender, limitBytes }: SceneOptions,
+  groupId: number,
+): Program {
+  const program = inGroup(withoutTestDisk(contender.program), groupId);
   if (limitBytes === undefined) return program;
   const container = new Container(randomUUID(), limitBytes);
   cleanup.after(() => container.remove());

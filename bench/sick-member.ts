@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { CleanupList } from '../test/support/cleanup.js';
 import { countFailures, quantileMs } from './call-log.js';
 import { type Benchmark, FLAGS, type Options, optionsOf } from './command-line.js';
 import { contendersOf } from './contenders.js';
@@ -9,22 +10,24 @@ import { formatNumber } from './format.js';
 import type { Measures } from './measures.js';
 import { runRounds } from './rounds.js';
 import { main, record } from './run.js';
-import { type Role, type Scene, startClient, withScene } from './sick-cluster.js';
+import { linkEndOf, type Role, type Scene, startClient, withScene } from './sick-cluster.js';
 import type { SteadyClient } from './steady-client.js';
 import { runIsolated } from './surroundings/isolation.js';
-import { dropPacketsFrom } from './surroundings/network.js';
-import { FOR_DISKS } from './surroundings/requirements.js';
+import { dropBetween, dropPacketsFrom } from './surroundings/network.js';
+import { FOR_SICK_MEMBER } from './surroundings/requirements.js';
 
 /** The clients run for this long before the trouble. */
 const LEAD_IN_MS = 1000;
 const MOVE_PAUSE_MS = 500;
+/** With a wrong MTU, larger packets are lost. Every write of the clients is larger. */
+const PASSING_BYTES = 1400;
 
 interface Trouble {
   readonly name: string;
   readonly title: string;
   readonly role: Role;
-  /** What becomes of the member. The calls at a lost one do not count. */
-  readonly member: 'healthy' | 'slow' | 'lost';
+  /** What becomes of the member. The calls at a lost one do not count, and those at one without a working link are shown apart. */
+  readonly member: 'healthy' | 'slow' | 'lost' | 'unlinked';
   begin(scene: Scene, durationMs: number): void | Promise<void>;
 }
 
@@ -56,6 +59,16 @@ async function losePower({ cleanup, sick }: Scene): Promise<void> {
   await sick.kill();
 }
 
+async function cutFromLeader(scene: Scene): Promise<void> {
+  const leader = linkEndOf(scene, await scene.cluster.waitForLeader());
+  await dropBetween(scene.cleanup, linkEndOf(scene, scene.sick), [leader]);
+}
+
+async function dropLargePackets(scene: Scene): Promise<void> {
+  const others = scene.cluster.others(scene.sick).map((member) => linkEndOf(scene, member));
+  await dropBetween(scene.cleanup, linkEndOf(scene, scene.sick), others, PASSING_BYTES);
+}
+
 async function keepMovingLeader({ cluster }: Scene, durationMs: number): Promise<void> {
   const endMs = performance.now() + durationMs;
   for (; performance.now() < endMs; await delay(MOVE_PAUSE_MS)) {
@@ -75,6 +88,20 @@ const TROUBLES: readonly Trouble[] = [
   lostLeader('killed', 'is killed', ({ sick }) => sick.kill()),
   lostLeader('loses-power', 'loses power', losePower),
   lostLeader('stopped', 'gets SIGTERM', ({ sick }) => sick.stop()),
+  {
+    name: 'link-cut',
+    title: 'the link between the leader and a follower is cut',
+    role: 'follower',
+    member: 'healthy',
+    begin: cutFromLeader,
+  },
+  {
+    name: 'leader-wrong-mtu',
+    title: 'the leader has a wrong MTU',
+    role: 'leader',
+    member: 'unlinked',
+    begin: dropLargePackets,
+  },
   {
     name: 'move-leader',
     title: 'move-leader, repeatedly',
@@ -100,13 +127,20 @@ async function measure(scene: Scene, trouble: Trouble, durationMs: number): Prom
   const all = [own, ...others];
   await delay(LEAD_IN_MS);
   const beganMs = performance.now();
-  await Promise.all([trouble.begin(scene, durationMs), delay(durationMs)]);
-  await Promise.all(all.map((client) => client.stop()));
+  // The links must work again before the scene checks the members' keys.
+  const cleanup = new CleanupList();
+  try {
+    await Promise.all([trouble.begin({ ...scene, cleanup }, durationMs), delay(durationMs)]);
+    await Promise.all(all.map((client) => client.stop()));
+  } finally {
+    await cleanup.run();
+  }
 
   const during = (clients: readonly SteadyClient[], kind: 'writes' | 'reads' | 'calls') =>
     clients.flatMap((client) => client[kind]).filter(({ endMs }) => endMs > beganMs);
   const healthy = trouble.member === 'healthy' ? all : others;
-  const calls = during(trouble.member === 'lost' ? others : all, 'calls');
+  const calls = during(trouble.member === 'slow' ? all : healthy, 'calls');
+  const ownCalls = during([own], 'calls');
   return {
     ...(trouble.member === 'slow' && {
       sickWriteP50Ms: quantileMs(during([own], 'writes'), 0.5),
@@ -119,6 +153,10 @@ async function measure(scene: Scene, trouble: Trouble, durationMs: number): Prom
     longestCallMs: quantileMs(calls, 1),
     failures: countFailures('the clients', calls),
     calls: calls.length,
+    ...(trouble.member === 'unlinked' && {
+      sickFailures: countFailures('the client of that member', ownCalls),
+      sickCalls: ownCalls.length,
+    }),
   };
 }
 
@@ -138,5 +176,5 @@ function compare(options: Options<Trouble>): Promise<number> {
 
 await main(
   () => optionsOf(SICK_MEMBER, parseArgs({ options: FLAGS, allowPositionals: true })),
-  (options) => runIsolated(FOR_DISKS, () => compare(options)),
+  (options) => runIsolated(FOR_SICK_MEMBER, () => compare(options)),
 );

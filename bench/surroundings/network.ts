@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import type { Cleanup } from '../../test/support/cleanup.js';
 import { runCommand } from '../../test/support/command.js';
+import type { Program } from '../../test/support/programs.js';
 import { NativeProgram, runTool } from './native-program.js';
 
 const DEVICE = 'delay';
@@ -46,6 +47,46 @@ export async function dropPacketsFrom(cleanup: Cleanup, pid: number): Promise<vo
   cleanup.after(() =>
     ipBatch(['rule add priority 0 lookup local', ...rules.map((rule) => `rule delete ${rule}`)]),
   );
+}
+
+/** A member on loopback, where all have one address. Its group tells which connections it has dialed. */
+export interface LinkEnd {
+  readonly groupId: number;
+  readonly peerPort: number;
+}
+
+/** The program, run with this group id. */
+export function inGroup({ command, leadingArguments, label }: Program, groupId: number): Program {
+  const flags = [`--regid=${groupId}`, '--keep-groups', '--pdeathsig=keep'];
+  return { command: 'setpriv', leadingArguments: [...flags, command, ...leadingArguments], label };
+}
+
+/**
+ * Until `cleanup` ends, silently drops the packets of more than `passingBytes` between a member and each of `others`, in both
+ * directions and also on open connections. Use it only within `runIsolated`.
+ */
+export async function dropBetween(
+  cleanup: Cleanup,
+  one: LinkEnd,
+  others: readonly LinkEnd[],
+  passingBytes = 0,
+): Promise<void> {
+  const mark = (from: LinkEnd, to: LinkEnd): string =>
+    `add rule ip links out meta skgid ${from.groupId} tcp dport ${to.peerPort} ct mark set 1`;
+  await nft([
+    'add table ip links',
+    'add chain ip links out { type filter hook output priority 0; }',
+    ...others.flatMap((other) => [mark(one, other), mark(other, one)]),
+    // A drop on the way out would be reported to the sender's TCP.
+    'add chain ip links in { type filter hook input priority 0; }',
+    `add rule ip links in ct mark 1 meta length > ${passingBytes} drop`,
+  ]);
+  cleanup.after(() => nft(['delete table ip links']));
+}
+
+async function nft(lines: readonly string[]): Promise<void> {
+  const { exitCode, stderr } = await runCommand('nft', [lines.join('; ')]);
+  assert.equal(exitCode, 0, stderr);
 }
 
 /** Routes chosen packets of the loopback network through `delay.c`. Use it only within `runIsolated`. */

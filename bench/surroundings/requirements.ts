@@ -46,6 +46,8 @@ export const FOR_DISKS: readonly Requirement[] = [
   },
 ];
 
+export const FOR_SICK_MEMBER: readonly Requirement[] = [...FOR_DISKS, program('nft', 'nftables')];
+
 export const FOR_ROWS: readonly Requirement[] = [
   ...new Set([...FOR_DELAY, ...FOR_DISKS]),
   program('openssl', 'openssl'),
