@@ -85,8 +85,8 @@ async function compare(other: string, args: readonly string[]): Promise<void> {
   const builds = titles.map((title) => ({ title }));
   takeTurns(titles);
   const run = { titles, rows: [] as RowResult[] };
-  for (const { name, title } of rows) {
-    const columns = await runRounds(builds, { rounds, atOnce: true }, (build) =>
+  for (const [rowIndex, { name, title }] of rows.entries()) {
+    const columns = await runRounds(builds, { rounds, rowIndex, atOnce: true }, (build) =>
       measureInChild(build.title, [...flags, name]),
     );
     run.rows.push({ name, title, columns });

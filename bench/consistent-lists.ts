@@ -132,8 +132,8 @@ async function compare(options: Options<Load>): Promise<number> {
         parties.push(await Party.start(cleanup, contender, options));
       return [];
     },
-    compare: (load) =>
-      runRounds(parties, options, (party) => party.takeTurn(load, options.settings.durationMs)),
+    compare: (load, plan) =>
+      runRounds(parties, plan, (party) => party.takeTurn(load, options.settings.durationMs)),
   }).finally(() => cleanup.run());
 }
 

@@ -225,8 +225,8 @@ function compare(given: ReturnType<typeof readOptions>): Promise<number> {
   const options = { ...given, etcdctl: programAt(resolve(directory, 'etcdctl')).command };
   return record(options, {
     contenders,
-    compare: (scenario) =>
-      runRounds(contenders, options, (contender) => {
+    compare: (scenario, plan) =>
+      runRounds(contenders, plan, (contender) => {
         const cleanup = new CleanupList();
         return measure(cleanup, contender, scenario, options).finally(() => cleanup.run());
       }),

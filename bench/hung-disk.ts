@@ -165,8 +165,8 @@ function compare(options: ReturnType<typeof readOptions>): Promise<number> {
   const contenders = contendersOf(options);
   return record(options, {
     contenders,
-    compare: (scenario) =>
-      runRounds(contenders, options, (contender) =>
+    compare: (scenario, plan) =>
+      runRounds(contenders, plan, (contender) =>
         withScene({ ...scenario.scene, contender, kvorumFlags }, (scene) =>
           scenario
             .run(scene, settings.durationMs)

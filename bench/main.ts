@@ -29,7 +29,7 @@ async function measure(options: LoopbackOptions): Promise<number> {
   return record(options, {
     contenders,
     prepare: () => ceilings(options),
-    compare: (row) => compareRow(row, contenders, options),
+    compare: (row, plan) => compareRow(row, contenders, { ...options, ...plan }),
   });
 }
 

@@ -7,8 +7,10 @@ export interface Column {
   failure?: string;
 }
 
-interface RoundPlan {
+export interface RoundPlan {
   readonly rounds: number;
+  /** The row's place in its run. Every other row begins with the last contender, since an odd number of rounds favours one. */
+  readonly rowIndex?: number;
   /** The contenders of a round run at the same time. Their seats can still give the machine to one at a time. */
   readonly atOnce?: boolean;
 }
@@ -19,7 +21,7 @@ interface RoundPlan {
  */
 export async function runRounds<C extends { readonly title: string }>(
   contenders: readonly C[],
-  { rounds, atOnce = false }: RoundPlan,
+  { rounds, rowIndex = 0, atOnce = false }: RoundPlan,
   measure: (contender: C, seat: Seat | undefined) => Promise<Measures>,
 ): Promise<Column[]> {
   const entries = contenders.map((contender): [C, Column] => [contender, { rounds: [] }]);
@@ -34,7 +36,7 @@ export async function runRounds<C extends { readonly title: string }>(
       seat?.leave();
     };
     const due = entries.filter(([, { failure }]) => failure === undefined);
-    if (round % 2 === 0) due.reverse();
+    if ((round + rowIndex) % 2 === 0) due.reverse();
     if (atOnce) {
       const order = new TurnOrder();
       const seats = due.map(() => order.join());

@@ -13,7 +13,7 @@ import {
   readJson,
   writeJson,
 } from './results.js';
-import type { Column } from './rounds.js';
+import type { Column, RoundPlan } from './rounds.js';
 import { renderRun } from './table.js';
 
 /** Does what the options ask for. `measure` resolves to the exit code. */
@@ -42,7 +42,7 @@ interface Comparison<R extends NamedRow> {
   prepare?(): Promise<readonly Check[]>;
   /** The row's title in the table, if `prepare` adds to it. */
   titleOf?(row: R): string;
-  compare(row: R): Promise<Column[]>;
+  compare(row: R, plan: RoundPlan): Promise<Column[]>;
 }
 
 /** Compares the contenders in each row, saves the run and shows it. Resolves to the exit code. */
@@ -64,10 +64,11 @@ export async function record<R extends NamedRow>(
   const run: Run = { ...head, checks: (await comparison.prepare?.()) ?? [], rows: [] };
   const fileName = `${benchmark.name}-${run.startedAt.replaceAll(':', '-')}.json`;
   const path = options.output ?? join(RESULTS_DIRECTORY, fileName);
-  for (const row of options.rows) {
+  for (const [rowIndex, row] of options.rows.entries()) {
     console.error(row.name);
     const title = comparison.titleOf?.(row) ?? row.title;
-    const result = { name: row.name, title, columns: await comparison.compare(row) };
+    const columns = await comparison.compare(row, { rounds, rowIndex });
+    const result = { name: row.name, title, columns };
     for (const failure of failuresOf({ ...run, rows: [result] })) console.error(failure);
     run.rows.push(result);
     // After each row: an interrupted run keeps what it has.

@@ -165,8 +165,8 @@ function compare(options: Options<Trouble>): Promise<number> {
   const contenders = contendersOf(options);
   return record(options, {
     contenders,
-    compare: (trouble) =>
-      runRounds(contenders, options, (contender) =>
+    compare: (trouble, plan) =>
+      runRounds(contenders, plan, (contender) =>
         withScene({ contender, kvorumFlags, role: trouble.role }, (scene) =>
           measure(scene, trouble, settings.durationMs),
         ),

@@ -88,8 +88,8 @@ else {
   await main(readOptions, (options) =>
     record(options, {
       contenders: TRANSPORTS,
-      compare: (shape) =>
-        runRounds(TRANSPORTS, options, ({ title }) => measure(title, shape, options)),
+      compare: (shape, plan) =>
+        runRounds(TRANSPORTS, plan, ({ title }) => measure(title, shape, options)),
     }),
   );
 }

@@ -48,8 +48,8 @@ async function compare(options: Options<BurstRow>): Promise<number> {
   const contenders = contendersOf(options);
   return record(options, {
     contenders,
-    compare: (row) =>
-      runRounds(contenders, options, async (contender) => {
+    compare: (row, plan) =>
+      runRounds(contenders, plan, async (contender) => {
         const once = await runAt(1, row, contender);
         return row.isScaled ? combine(once, await runAt(10, row, contender)) : once;
       }),

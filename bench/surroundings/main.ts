@@ -30,9 +30,9 @@ async function compare(options: Options<DistantRow>): Promise<number> {
       return checker.checks;
     },
     titleOf: (row) => `${row.title} (limit: ${formatNumber(limitsMs.get(row))} ms)`,
-    async compare(row) {
+    async compare(row, plan) {
       for (const site of sites) await site.prepare(row);
-      return runRounds(sites, options, (site) => site.measure(options.settings.durationMs));
+      return runRounds(sites, plan, (site) => site.measure(options.settings.durationMs));
     },
   });
 }

@@ -73,6 +73,15 @@ test('rounds go forth and back, and a server that has failed gets no further one
   assert.deepEqual(columns[1], { rounds: [{}], failure: 'it broke' });
 });
 
+test('every other row begins with the last server, and keeps its columns in order', async () => {
+  const notes: string[] = [];
+  const columns = await runRounds(SERVERS, { rounds: 1, rowIndex: 1 }, async ({ title }) => ({
+    calls: notes.push(title),
+  }));
+  assert.equal(notes.join(''), 'CBA');
+  assert.deepEqual(columns[0], { rounds: [{ calls: 3 }] });
+});
+
 test('a word chooses the row of that name, or else those that begin with it', () => {
   const namesOf = (word: string) => readCommandLine([word]).rows.map(({ name }) => name);
   assert.deepEqual(namesOf('long-life'), ['long-life']);
