@@ -7,6 +7,7 @@ import { dialing, requestOver } from '../base/go/http-client.js';
 import { type Attempt, PROBE_AFTER_MS, resolveAll } from '../base/go/net.js';
 import { silentLogger } from '../base/logger.js';
 import { PeerDialer } from './dialer.js';
+import { PeerRequestError } from './errors.js';
 import { NameLookup } from './name-lookup.js';
 import type { PeerUrl } from './peer-url.js';
 
@@ -69,7 +70,22 @@ export class NodePeerConnector implements PeerConnector {
     });
   }
 
-  request({ url, method, path, headers, reuseConnection }: ConnectorRequest): ClientRequest {
+  request(request: ConnectorRequest): ClientRequest {
+    const opened = this.#open(request);
+    // What has killed one connection in silence has probably killed the idle ones too, and each would cost a timeout.
+    return opened.on('error', (error) => {
+      if (opened.reusedSocket && error instanceof PeerRequestError) this.#closeIdle();
+    });
+  }
+
+  #closeIdle(): void {
+    const pools = [this.#httpAgent, this.#httpsAgent].flatMap((agent) =>
+      Object.values(agent?.freeSockets ?? {}),
+    );
+    for (const socket of pools.flat()) socket?.destroy();
+  }
+
+  #open({ url, method, path, headers, reuseConnection }: ConnectorRequest): ClientRequest {
     const { socketPath, host, port } = url;
     const target = socketPath === undefined ? { host, port } : { socketPath };
     const options = { ...target, method, path, headers };
