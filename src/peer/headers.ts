@@ -15,6 +15,11 @@ const FALLBACK_VERSION = '2.0.0';
 const INCOMPATIBLE_VERSION = 'incompatible version';
 const CLUSTER_ID_MISMATCH = 'cluster ID mismatch';
 
+/** Asks for feedback in a stream. Nobody else gets any, so etcd reads only what it knows. */
+export const FEEDBACK_HEADER = 'x-kvorum-feedback';
+/** The number by which feedback names a request. */
+export const REQUEST_NUMBER_HEADER = 'x-kvorum-request';
+
 /** The headers with which this member identifies itself to others. */
 export function introduction(
   settings: PeerSettings,

@@ -14,7 +14,7 @@ const LINK_HEARTBEAT_FRAME = Buffer.from('00000000000000020808', 'hex');
  * body.
  */
 export function encodeMessageFrame(message: Message): Buffer {
-  if (isLinkHeartbeat(message)) return LINK_HEARTBEAT_FRAME;
+  if (isLinkHeartbeat(message) && message.commit === 0) return LINK_HEARTBEAT_FRAME;
   const prepared = prepareMessage(message);
   const frame = Buffer.allocUnsafe(LENGTH_BYTES + prepared.sizeBytes);
   writeMessage(frame, writeUint64(frame, 0, prepared.sizeBytes), prepared);

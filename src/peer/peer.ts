@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { onSharedGrid } from '../base/shared-intervals.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
+import type { Feedback } from './link-heartbeat.js';
 import type { OutgoingSnapshot } from './options.js';
 import { type PeerCounters, PeerStatus } from './peer-status.js';
 import { type PeerUrl, UrlPicker } from './peer-url.js';
@@ -10,11 +11,17 @@ import { type ClockOffset, Prober } from './prober.js';
 import { RequestScope } from './request-scope.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { StreamKind } from './stream-codec.js';
-import { StreamReader } from './stream-reader.js';
+import { type StreamListener, StreamReader } from './stream-reader.js';
 import { StreamWriter } from './stream-writer.js';
 
-/** All connections to and from one other member. */
-export class Peer {
+/**
+ * All connections to and from one other member.
+ *
+ * A writer cannot tell a dead stream from a slow one. Its reader can: it hangs up when no byte arrives, and dials again.
+ * If neither gets through, the writer learns it from the reader's {@link Feedback}, and messages take another way until the
+ * member reads again. For a member that sends no feedback, {@link Prober.isOneWay} decides.
+ */
+export class Peer implements StreamListener {
   readonly #id: NodeId;
   readonly #context: PeerContext;
   readonly #status: PeerStatus;
@@ -25,6 +32,9 @@ export class Peer {
   readonly #pipeline: Pipeline;
   readonly #snapshots: SnapshotSender;
   readonly #prober: Prober;
+  /** The latest. It counts only while its stream is open, since nothing else would correct it. */
+  #feedback: Feedback | undefined;
+  #address: string | undefined;
 
   constructor(id: NodeId, urls: readonly PeerUrl[], context: PeerContext) {
     this.#id = id;
@@ -32,7 +42,7 @@ export class Peer {
     const status = new PeerStatus(id, context);
     const picker = new UrlPicker(urls);
     const scope = new RequestScope(context);
-    const dependencies = { context, status, picker, scope };
+    const dependencies = { context, status, picker, scope, listener: this };
     this.#status = status;
     this.#picker = picker;
     this.#scope = scope;
@@ -58,7 +68,12 @@ export class Peer {
     return this.#status.lastFailure;
   }
 
-  /** Whether the member has connected to this one. */
+  /** From where the member has last opened a stream. */
+  get address(): string | undefined {
+    return this.#address;
+  }
+
+  /** Whether the member has connected to this one, and reads from it. */
   get isAttached(): boolean {
     return this.#writers[StreamKind.message].isAttached;
   }
@@ -124,6 +139,42 @@ export class Peer {
     this.#writers.message.flush();
   }
 
+  /** A request has come that is the member's, or may be. */
+  reachedUs(): void {
+    this.#prober.reachedUs();
+  }
+
+  /** The member has answered a heartbeat. If that went over the stream, the stream works. */
+  heartbeatAnswered(): void {
+    if (this.#feedback === undefined && this.isAttached) this.#prober.reachedUs();
+  }
+
+  readerChanged(kind: StreamKind): void {
+    if (kind === StreamKind.message) this.#feedback = undefined;
+    this.chooseStreams();
+    this.sendFeedback();
+  }
+
+  feedbackArrived(feedback: Feedback): void {
+    this.#feedback = feedback;
+    this.chooseStreams();
+    this.#scope.expectAnswer(feedback.endedRequest, this.#context.settings.ioTimeoutMs);
+  }
+
+  /** Tells each writer whether the member reads its stream. */
+  chooseStreams(): void {
+    for (const kind of Object.values(StreamKind)) {
+      const isUnread = this.#feedback?.unread.includes(kind) ?? this.#prober.isOneWay;
+      this.#writers[kind].setRead(!isUnread);
+    }
+  }
+
+  /** `endedRequest` is the number of the member's request that has just ended here. */
+  sendFeedback(endedRequest = 0): void {
+    const unread = Object.values(StreamKind).filter((kind) => this.#readers[kind].isDown);
+    this.#writers.message.sendFeedback({ unread, endedRequest });
+  }
+
   /** The member has accepted or rejected an append. */
   appendAnswered(): void {
     this.#writers.msgapp.appendAnswered();
@@ -151,7 +202,10 @@ export class Peer {
 
   /** The member has opened a stream. The response's headers are sent, so messages may follow. */
   attach(kind: StreamKind, response: ServerResponse): void {
+    this.#address = response.req.socket.remoteAddress;
     this.#writers[kind].attach(response);
+    this.#prober.reachedUs();
+    if (kind === StreamKind.message) this.sendFeedback();
   }
 
   stop(): void {

@@ -89,6 +89,7 @@ export class Pipeline {
       const body = encodeMessage(message);
       const dueMs = clock.nowMs() + body.length / SLOWEST_BYTES_PER_MS;
       const mayBeMoving = (): boolean => !this.#status.isSilent && clock.nowMs() < dueMs;
+      const mayTakeLong = isLarge(message);
       const answer = await this.#scope.exchange(
         {
           url,
@@ -100,9 +101,15 @@ export class Pipeline {
             'Content-Length': String(body.length),
           },
           // On a reused connection, a request may be sent twice, and a proposal would then be applied twice.
-          reuseConnection: message.type !== MessageType.propose,
+          // And if that connection is dead, the member never sees the request, and sends no feedback.
+          reuseConnection: message.type !== MessageType.propose && !mayTakeLong,
         },
-        { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs, mayBeMoving },
+        {
+          connectMs: settings.dialTimeoutMs,
+          idleMs: settings.ioTimeoutMs,
+          mayBeMoving,
+          wantsFeedback: mayTakeLong,
+        },
         body,
       );
       checkPostAnswer(answer);

@@ -10,6 +10,8 @@ import type { Answer, RequestScope } from './request-scope.js';
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
 /** The weight of a new measurement in the smoothed round-trip time. */
 const SMOOTHING = 0.125;
+/** Members of every version probe at the same interval. After so many intervals, one of their probes is missing. */
+const MISSING_AFTER_INTERVALS = 1.5;
 
 /** How far another member's clock is ahead of this one's. It was read at some moment of a round trip. */
 export interface ClockOffset {
@@ -18,6 +20,8 @@ export interface ClockOffset {
 }
 
 export interface ProberDependencies {
+  /** Is called when {@link Prober.isOneWay} changes. */
+  readonly listener: { chooseStreams(): void };
   readonly context: PeerContext;
   readonly picker: UrlPicker;
   readonly scope: RequestScope;
@@ -31,6 +35,9 @@ export class Prober {
   readonly #context: PeerContext;
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
+  readonly #listener: ProberDependencies['listener'];
+  #reachedMs = Number.NEGATIVE_INFINITY;
+  #isOneWay = false;
   #roundTripMs: number | undefined;
   #clockOffset: ClockOffset | undefined;
 
@@ -39,6 +46,27 @@ export class Prober {
     this.#context = dependencies.context;
     this.#picker = dependencies.picker;
     this.#scope = dependencies.scope;
+    this.#listener = dependencies.listener;
+  }
+
+  /**
+   * Whether the member answers probes while its own do not arrive. Then it cannot reopen its streams either, and this
+   * member would not learn that it has hung up. A slow link is not one-way: it delays the probes of both.
+   */
+  get isOneWay(): boolean {
+    return this.#isOneWay;
+  }
+
+  /** Something shows that the member's connections to this one work. */
+  reachedUs(): void {
+    this.#reachedMs = this.#context.clock.nowMs();
+    this.#setOneWay(false);
+  }
+
+  #setOneWay(isOneWay: boolean): void {
+    if (isOneWay === this.#isOneWay) return;
+    this.#isOneWay = isOneWay;
+    this.#listener.chooseStreams();
   }
 
   /** The smoothed round-trip time; undefined before the first response. */
@@ -63,8 +91,9 @@ export class Prober {
     const startUnixMs = clock.unixMs();
     try {
       const url = this.#picker.pick();
+      const headers = { 'X-Server-From': formatNodeId(settings.memberId) };
       const answer = await this.#scope.exchange(
-        { url, method: 'GET', path: '/raft/probing', headers: {}, reuseConnection: true },
+        { url, method: 'GET', path: '/raft/probing', headers, reuseConnection: true },
         { connectMs: settings.dialTimeoutMs, idleMs: settings.ioTimeoutMs },
       );
       const tookMs = clock.nowMs() - startMs;
@@ -72,6 +101,9 @@ export class Prober {
       const offsetsMs = [startUnixMs, clock.unixMs()].map((unixMs) => timeOf(answer) - unixMs);
       const [minMs, maxMs] = [Math.min(...offsetsMs), Math.max(...offsetsMs)];
       this.#clockOffset = { minMs, maxMs };
+      this.#setOneWay(
+        startMs - this.#reachedMs > MISSING_AFTER_INTERVALS * settings.probeIntervalMs,
+      );
       const difference = Math.max(minMs, -maxMs);
       this.#roundTripMs =
         this.#roundTripMs === undefined
@@ -86,6 +118,7 @@ export class Prober {
       }
     } catch (error) {
       this.#clockOffset = undefined;
+      this.#setOneWay(false);
       if (!this.#scope.isClosed) {
         limitedLog.warnAbout(fields['remote-peer-id'], 'prober detected unhealthy status', {
           ...fields,

@@ -5,7 +5,14 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { refuse, refuseOtherMethods, sendError, sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
 import { FrameTooLargeError, FrameTruncatedError } from './errors.js';
-import { callOf, headerText, incompatibility, labelHeader, parseId } from './headers.js';
+import {
+  callOf,
+  headerText,
+  incompatibility,
+  labelHeader,
+  parseId,
+  REQUEST_NUMBER_HEADER,
+} from './headers.js';
 import { isWireType, messageFault } from './message-check.js';
 import { decodeMessage } from './message-decoder.js';
 import type { Peer } from './peer.js';
@@ -15,6 +22,7 @@ import { StreamKind } from './stream-codec.js';
 /** What the request handler needs to know about other members. */
 export interface PeerDirectory {
   peer(id: NodeId): Peer | undefined;
+  peers(): readonly Peer[];
   addRemote(id: NodeId, urls: readonly string[]): void;
 }
 
@@ -37,8 +45,10 @@ export class RequestHandler {
     const path = (request.url ?? '').replace(/[?#].*$/, '');
     if (path !== '/raft' && !path.startsWith('/raft/')) return false;
     request.socket.setTimeout(this.#context.settings.ioTimeoutMs);
-    if (path === '/raft/probing') answerProbe(request, response, this.#context.clock.unixMs());
-    else if (path === '/raft')
+    if (path === '/raft/probing') {
+      for (const peer of this.#possibleSenders(request)) peer.reachedUs();
+      answerProbe(request, response, this.#context.clock.unixMs());
+    } else if (path === '/raft')
       this.#run(request, response, () => this.#takePost(request, response));
     else if (path === '/raft/snapshot' || path === '/raft/snapshot/files') {
       this.#run(request, response, () => this.#takeSnapshot(request, response));
@@ -93,10 +103,27 @@ export class RequestHandler {
     return from === undefined ? undefined : this.#directory.peer(from);
   }
 
+  /** etcd and kvorum up to 0.5.0 do not name themselves in a probe. One from an unknown address may be anybody's. */
+  #possibleSenders(probe: IncomingMessage): readonly Peer[] {
+    const named = this.#senderOf(probe);
+    if (named !== undefined) return [named];
+    const peers = this.#directory.peers();
+    const there = peers.filter(({ address }) => address === remoteAddress(probe));
+    return there.length > 0 ? there : peers;
+  }
+
+  /** If the connection dies, only this feedback tells the sender that its request is not merely slow. */
+  #sendFeedbackAtEnd(request: IncomingMessage, response: ServerResponse): void {
+    const number = Number(headerText(request.headers, REQUEST_NUMBER_HEADER));
+    if (!Number.isSafeInteger(number) || number <= 0) return;
+    response.once('close', () => this.#senderOf(request)?.sendFeedback(number));
+  }
+
   async #takePost(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (refuseOtherMethods(request, response, 'POST')) return;
     this.#setClusterId(response);
     if (this.#refuseIncompatible(request, response)) return;
+    this.#sendFeedbackAtEnd(request, response);
     let body: Buffer;
     try {
       body = await readPosted(request, this.#context.settings.maxFrameBytes, (sizeBytes) =>
@@ -147,6 +174,7 @@ export class RequestHandler {
     this.#setClusterId(response);
     if (this.#refuseIncompatible(request, response)) return;
     this.#addSender(request);
+    this.#sendFeedbackAtEnd(request, response);
     await this.#snapshots.take(request, response);
   }
 

@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.js';
 import { Scope } from '../base/scope.js';
 import type { ConnectorRequest, PeerConnector } from './connector.js';
 import { PeerRequestError } from './errors.js';
+import { REQUEST_NUMBER_HEADER } from './headers.js';
 
 /** Default size limit of responses, which are small except for streams. */
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
@@ -14,6 +15,8 @@ export interface RequestTimeouts {
   readonly idleMs: number;
   /** Asked after each `idleMs`: whether to wait on, because the body may still be crossing a slow link. */
   readonly mayBeMoving?: () => boolean;
+  /** Numbers the request, so that the member can report its end: see {@link RequestScope.expectAnswer}. */
+  readonly wantsFeedback?: boolean;
   /** Time limit for the whole exchange; undefined: no limit as long as data is transferred. */
   readonly totalMs?: number | undefined;
 }
@@ -33,6 +36,9 @@ export interface RequestScopeDependencies {
 /** A scope that also aborts its requests when it closes. */
 export class RequestScope extends Scope {
   readonly #connector: PeerConnector;
+  /** The open requests that want feedback. */
+  readonly #numbered = new Map<number, ClientRequest>();
+  #lastNumber = 0;
 
   constructor(dependencies: RequestScopeDependencies) {
     super(dependencies.clock);
@@ -45,7 +51,9 @@ export class RequestScope extends Scope {
    */
   open(request: ConnectorRequest, timeouts: RequestTimeouts): ClientRequest {
     if (this.isClosed) throw new PeerRequestError('stopped');
-    const opened = this.#connector.request(request);
+    const opened = timeouts.wantsFeedback
+      ? this.#openNumbered(request)
+      : this.#connector.request(request);
     const fail = (reason: string) => opened.destroy(new PeerRequestError(reason));
     const forget = this.onClose(() => fail('stopped'));
     const { connectMs, idleMs, totalMs, mayBeMoving } = timeouts;
@@ -70,6 +78,26 @@ export class RequestScope extends Scope {
       forget();
     });
     return opened;
+  }
+
+  #openNumbered(request: ConnectorRequest): ClientRequest {
+    // The time keeps feedback for an earlier process from matching.
+    const number = Math.max(this.#lastNumber + 1, Math.floor(this.unixMs()));
+    this.#lastNumber = number;
+    const headers = { ...request.headers, [REQUEST_NUMBER_HEADER]: String(number) };
+    const opened = this.#connector.request({ ...request, headers });
+    this.#numbered.set(number, opened);
+    return opened.once('close', () => this.#numbered.delete(number));
+  }
+
+  /** The member has answered the request with this number, or has hung up. If neither arrives in time, the request fails. */
+  expectAnswer(number: number, withinMs: number): void {
+    const request = this.#numbered.get(number);
+    if (request === undefined) return;
+    this.#numbered.delete(number);
+    const fail = () =>
+      request.destroy(new PeerRequestError('the connection was closed at the other end'));
+    request.once('close', this.setTimeout(fail, withinMs));
   }
 
   /**

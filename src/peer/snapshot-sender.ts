@@ -109,7 +109,12 @@ export class SnapshotSender {
         },
         reuseConnection: false,
       },
-      { connectMs: settings.dialTimeoutMs, idleMs: settings.snapshotIdleTimeoutMs, mayBeMoving },
+      {
+        connectMs: settings.dialTimeoutMs,
+        idleMs: settings.snapshotIdleTimeoutMs,
+        mayBeMoving,
+        wantsFeedback: true,
+      },
     );
     const answer = answerOf(request);
     const refusal = answer.then((early) => {

@@ -5,8 +5,8 @@ import { formatNodeId, type Message, type NodeId } from '../raft/index.js';
 import { AppendStreamDecoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
 import { FrameTruncatedError, PeerRequestError } from './errors.js';
-import { introduction, supportsStreams, timelineHeaderOf } from './headers.js';
-import { isLinkHeartbeat } from './link-heartbeat.js';
+import { FEEDBACK_HEADER, introduction, supportsStreams, timelineHeaderOf } from './headers.js';
+import { decodeFeedback, type Feedback, isLinkHeartbeat } from './link-heartbeat.js';
 import { isForwardable, messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
 import type { PeerStatus } from './peer-status.js';
@@ -21,7 +21,15 @@ const SILENCE_CHECKS = 5;
 /** A pause ends after so many checks: an etcd closes a stream that it cannot write for the whole time limit. */
 const PAUSE_CHECKS = 3;
 
+/** The owner of a {@link StreamReader}. */
+export interface StreamListener {
+  /** {@link StreamReader.isDown} has changed. */
+  readerChanged(kind: StreamKind): void;
+  feedbackArrived(feedback: Feedback): void;
+}
+
 export interface StreamReaderDependencies {
+  readonly listener: StreamListener;
   readonly context: PeerContext;
   readonly status: PeerStatus;
   readonly picker: UrlPicker;
@@ -39,10 +47,12 @@ export class StreamReader {
   readonly #status: PeerStatus;
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
+  readonly #listener: StreamListener;
   readonly #name: string;
   #lastDialMs = Number.NEGATIVE_INFINITY;
   #isRemoved = false;
   #wasOpen = false;
+  #isDown = false;
   #response: IncomingMessage | undefined;
 
   constructor(kind: StreamKind, peerId: NodeId, dependencies: StreamReaderDependencies) {
@@ -52,7 +62,13 @@ export class StreamReader {
     this.#status = dependencies.status;
     this.#picker = dependencies.picker;
     this.#scope = dependencies.scope;
+    this.#listener = dependencies.listener;
     this.#name = STREAM_NAMES[kind];
+  }
+
+  /** Whether the stream has ended or could not be opened, and is not open again yet. */
+  get isDown(): boolean {
+    return this.#isDown;
   }
 
   start(): void {
@@ -77,6 +93,7 @@ export class StreamReader {
         headers: {
           ...introduction(settings, handlers.label?.()),
           'X-Raft-To': formatNodeId(this.#peerId),
+          [FEEDBACK_HEADER]: '1',
         },
         reuseConnection: false,
       },
@@ -95,6 +112,7 @@ export class StreamReader {
         isOpen = true;
         if (this.#wasOpen) handlers.streamReopened?.(this.#peerId);
         this.#wasOpen = true;
+        this.#setDown(false);
         this.#read(request, response, (error) => {
           failure ??= error;
         });
@@ -165,7 +183,11 @@ export class StreamReader {
   }
 
   #take(message: Message): void {
-    if (isLinkHeartbeat(message)) return;
+    if (isLinkHeartbeat(message)) {
+      const feedback = decodeFeedback(message);
+      if (feedback !== undefined) this.#listener.feedbackArrived(feedback);
+      return;
+    }
     const { settings, inbox, limitedLog } = this.#context;
     const fault =
       message.from === this.#peerId || isForwardable(message)
@@ -252,9 +274,16 @@ export class StreamReader {
       if (isRefusal(failure)) this.#context.handlers.connectionRefused?.(this.#peerId);
       this.#status.deactivate('dial', this.#name, reason);
     }
+    this.#setDown(true);
     const { clock, settings } = this.#context;
     const waitMs = this.#lastDialMs + settings.redialIntervalMs - clock.nowMs();
     this.#scope.setTimeout(() => this.#dial(), Math.max(waitMs, 0));
+  }
+
+  #setDown(isDown: boolean): void {
+    if (isDown === this.#isDown) return;
+    this.#isDown = isDown;
+    this.#listener.readerChanged(this.#kind);
   }
 
   #fields(): Record<string, unknown> {

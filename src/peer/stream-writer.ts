@@ -4,7 +4,8 @@ import { knob } from '../base/knob.js';
 import { formatNodeId, type Message, MessageType, type NodeId } from '../raft/index.js';
 import { AppendStreamEncoder } from './append-stream.js';
 import type { PeerContext } from './context.js';
-import { LINK_HEARTBEAT } from './link-heartbeat.js';
+import { FEEDBACK_HEADER } from './headers.js';
+import { encodeFeedback, type Feedback, LINK_HEARTBEAT } from './link-heartbeat.js';
 import { MessageStreamEncoder } from './message-stream.js';
 import type { PeerStatus } from './peer-status.js';
 import { type StreamEncoder, StreamKind } from './stream-codec.js';
@@ -45,6 +46,7 @@ export class StreamWriter {
   #unanswered: Pick<Message, 'term' | 'index'> | undefined;
   /** At the last keep-alive. */
   #wasFull = false;
+  #isRead = true;
   #isStopped = false;
 
   constructor(kind: StreamKind, peerId: NodeId, status: PeerStatus, context: PeerContext) {
@@ -54,9 +56,30 @@ export class StreamWriter {
     this.#status = status;
   }
 
-  /** Whether there is an open stream. */
+  /** Whether there is an open stream, and the member reads it. */
   get isAttached(): boolean {
-    return this.#stream !== undefined;
+    return this.#stream !== undefined && this.#isRead;
+  }
+
+  /**
+   * Says whether the member reads this kind of stream. One that it does not read gets only keep-alives. It is not closed,
+   * because the news may be about an earlier stream: each closed one would then bring the news that closes the next.
+   */
+  setRead(isRead: boolean): void {
+    if (this.isAttached && !isRead) {
+      this.#context.reports.unreachable(this.#peerId);
+      this.#log('info', 'remote peer does not read its TCP streaming connection');
+    }
+    this.#isRead = isRead;
+  }
+
+  /** Writes feedback if the member has asked for it, even to a full socket: it is small, and is not repeated. */
+  sendFeedback(feedback: Feedback): void {
+    const stream = this.#stream;
+    if (stream?.response.req.headers[FEEDBACK_HEADER] === undefined) return;
+    if (stream.output.destroyed || !stream.output.writable) return;
+    const frame = this.#encoder.encode(encodeFeedback(feedback));
+    this.#write(stream, [frame], frame.length);
   }
 
   /** Uses this stream instead of an older one. */
@@ -169,7 +192,7 @@ export class StreamWriter {
   /** The socket has shown no progress, which it also does on a slow link. */
   #stalled(response: ServerResponse): void {
     if (this.#stream?.response !== response) response.destroy();
-    else if (this.#status.isSilent) this.#lost(response, 'i/o timeout');
+    else if (this.#status.isSilent || !this.#isRead) this.#lost(response, 'i/o timeout');
     else response.setTimeout(this.#context.settings.ioTimeoutMs);
   }
 
@@ -178,7 +201,8 @@ export class StreamWriter {
     this.#detach();
     response.destroy();
     this.#status.counters.sentFailures++;
-    this.#status.deactivate('write', STREAM_NAMES[this.#kind], reason);
+    // The end of a stream that was out of use says nothing about the member.
+    if (this.#isRead) this.#status.deactivate('write', STREAM_NAMES[this.#kind], reason);
     this.#log('warn', 'lost TCP streaming connection with remote peer', { error: reason });
   }
 

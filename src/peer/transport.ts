@@ -26,11 +26,14 @@ const MAX_REMOTES = 128;
 
 /** Statistics about one peer. */
 export interface PeerStatistics extends Readonly<PeerCounters> {
-  /** Since when it has been reachable, on the monotonic clock; undefined if it is not. */
+  /**
+   * Since when it has been reachable, on the monotonic clock; undefined if it is not. A member that cannot be dialed is not,
+   * even if Raft works over the connections that it opens: snapshots, queries and lease renewals do not reach it.
+   */
   readonly activeSinceMs: number | undefined;
   /** Why the last transfer has failed. */
   readonly lastFailure?: string | undefined;
-  /** Whether it has connected to this member. */
+  /** Whether it has connected to this member, and reads from it. */
   readonly isAttached: boolean;
   /**
    * Bytes that have arrived from it while a Raft message was still incomplete; snapshots do not count. It grows on a slow
@@ -70,6 +73,7 @@ export class PeerTransport {
     };
     this.#requestHandler = new RequestHandler(this.#context, {
       peer: (id) => this.#peers.get(id),
+      peers: () => [...this.#peers.values()],
       addRemote: (id, urls) => this.addRemote(id, urls),
     });
   }
@@ -240,6 +244,7 @@ export class PeerTransport {
   #receive(messages: readonly Message[]): void {
     for (const { type, from } of messages) {
       if (type === MessageType.appendResponse) this.#peers.get(from)?.appendAnswered();
+      else if (type === MessageType.heartbeatResponse) this.#peers.get(from)?.heartbeatAnswered();
     }
     this.#context.handlers.receive(messages);
   }

@@ -11,9 +11,10 @@ async function probe(aheadMs: number, { thereMs = 1, backMs = 1 }) {
   const parts: Record<keyof ProberDependencies, object> = {
     context: {
       clock: { nowMs: () => nowMs, unixMs: () => nowMs },
-      settings: {},
+      settings: { memberId: 1n },
       limitedLog: { warnAbout: (_: string, message: string) => warnings.push(message) },
     },
+    listener: {},
     picker: { pick: () => ({}) },
     scope: {
       every: (_: number, run: () => Promise<void>) => probes.push(run()),

@@ -7,6 +7,9 @@ type Direction = 'toServer' | 'toClient';
 interface Link {
   readonly client: Socket;
   readonly server: Socket;
+  /** The start of the client's latest request, if it is plain HTTP. */
+  requestLine: string;
+  isDead: boolean;
 }
 
 /** A TCP proxy in front of one port: breaks connections, holds bytes back, lets go again. */
@@ -17,8 +20,10 @@ export class TcpProxy {
   readonly port: number;
   #targetPort: number;
   #isCut = false;
+  #deadOnArrival: RegExp | undefined;
   /** Bytes that still pass towards the client before the connection breaks. */
   #breakAfterBytes: number | undefined;
+  #dropAfterBytes = Number.POSITIVE_INFINITY;
   #delayMs = 0;
   /** How many connections were made. */
   connectionCount = 0;
@@ -54,6 +59,25 @@ export class TcpProxy {
     for (const link of this.#links) this.#apply(link);
   }
 
+  /**
+   * The open connections whose latest request matches pass nothing any more, not even their end, as when a firewall has
+   * forgotten them.
+   */
+  drop(request = /^/): void {
+    for (const link of this.#links) if (request.test(link.requestLine)) link.isDead = true;
+  }
+
+  /** Like {@link drop}, and also for new requests, until {@link mend}. */
+  block(request = /^/): void {
+    this.#deadOnArrival = request;
+    this.drop(request);
+  }
+
+  /** Drops the first connection whose client has sent more than so many bytes. */
+  dropAfter(sizeBytes: number): void {
+    this.#dropAfterBytes = sizeBytes;
+  }
+
   /** Delays what the server sends. */
   delay(delayMs: number): void {
     this.#delayMs = delayMs;
@@ -61,6 +85,7 @@ export class TcpProxy {
 
   mend(): void {
     this.#isCut = false;
+    this.#deadOnArrival = undefined;
     this.#held.clear();
     for (const link of this.#links) this.#apply(link);
   }
@@ -89,9 +114,10 @@ export class TcpProxy {
       return;
     }
     const server = connect({ port: this.#targetPort, host: '127.0.0.1', noDelay: true });
-    const link = { client, server };
+    const link = { client, server, requestLine: '', isDead: false };
     this.#links.add(link);
     const close = () => {
+      if (link.isDead) return;
       client.destroy();
       server.destroy();
       this.#links.delete(link);
@@ -100,9 +126,19 @@ export class TcpProxy {
       socket.on('error', close);
       socket.on('close', close);
     }
-    client.on('data', (chunk) => server.write(chunk));
+    client.on('data', (chunk: Buffer) => {
+      const line = /^(GET|POST) \S+/.exec(chunk.toString('latin1', 0, 100))?.[0];
+      link.requestLine = line ?? link.requestLine;
+      link.isDead ||= this.#deadOnArrival?.test(link.requestLine) === true;
+      if (link.isDead) return;
+      server.write(chunk);
+      if (client.bytesRead <= this.#dropAfterBytes) return;
+      link.isDead = true;
+      this.#dropAfterBytes = Number.POSITIVE_INFINITY;
+    });
     let passedBytes = 0;
     server.on('data', (chunk: Buffer) => {
+      if (link.isDead) return;
       const limit = this.#breakAfterBytes;
       if (limit !== undefined && passedBytes + chunk.length > limit) {
         client.write(chunk.subarray(0, limit - passedBytes), close);
