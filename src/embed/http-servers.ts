@@ -40,7 +40,7 @@ const REQUEST_MS = 0.15;
 /** Probes and the like, whose answers come within seconds. */
 const BRIEF_PATH = /^(?:\/proxy)?\/(?:health|livez|readyz|metrics|version|findings)(?:[/?]|$)/;
 
-export const isBrief = ({ url = '' }: IncomingMessage): boolean => BRIEF_PATH.test(url);
+const isBrief = ({ url = '' }: IncomingMessage): boolean => BRIEF_PATH.test(url);
 
 /** Handles plain HTTP requests. */
 export interface HttpService {

@@ -24,7 +24,6 @@ import {
   createPlainHttp2Server,
   createPortlessServer,
   type HttpService,
-  isBrief,
 } from './http-servers.js';
 import { acceptHttp1 } from './http1-forms.js';
 import { type ConfiguredFacts, peerHandlerOf } from './peer-handler.js';
@@ -55,6 +54,11 @@ export interface GrpcService extends Pick<Answerers, 'hasPendingCalls' | 'certif
 
 /** How long clients have to close their connections before open streams are cut off. */
 const DRAIN_TIMEOUT_MS = 300;
+
+/** What a member that is out of service still answers. Clients choose a member by `/version`, so that is not among it. */
+const OPERATORS_PATH = /^\/(?:health|livez|readyz|metrics|findings|debug)(?:[/?]|$)/;
+
+const isOfOperator = ({ url = '' }: IncomingMessage): boolean => OPERATORS_PATH.test(url);
 
 /** An address to listen on, and the protocols used there. */
 interface ListenPlace {
@@ -233,9 +237,9 @@ export class Listeners {
 
   /** An error would leave a client of the JSON gateway on its connection, and a TCP proxy would send further ones. */
   #whileInService(service: HttpService): HttpService {
-    const turnAway = ({ url = '', socket }: IncomingMessage): boolean => {
-      if (this.#phase !== 'out' || !url.startsWith('/v3')) return false;
-      resetConnection(socket);
+    const turnAway = (request: IncomingMessage): boolean => {
+      if (this.#phase !== 'out' || isOfOperator(request)) return false;
+      resetConnection(request.socket);
       return true;
     };
     const { handler, upgrade } = service;
@@ -337,7 +341,7 @@ class ProbesWhileStarting {
   readonly #handler: RequestListener = (request, response) => {
     if ((this.#service?.phase ?? 'serving') === 'serving') {
       answerWhileStarting(request, response, this.#isRepairing(), this.#member, this.#activity);
-    } else if (isBrief(request)) {
+    } else if (isOfOperator(request)) {
       if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
       this.#member?.(request, response);
     } else resetConnection(request.socket);

@@ -62,6 +62,7 @@ async function start(context: TestContext, flags: readonly string[] = []) {
           await ask('/v3/kv/range', { method: 'POST', body: '{"key":"AA==","serializable":true}' }),
         ),
       );
+      assert.equal(await ask('/version'), 'no answer');
       // A balancer takes a connection for ready when it has the server's settings.
       const session = connect(url).on('error', () => {});
       session.on('remoteSettings', () => assert.fail('the member has greeted a client of gRPC'));

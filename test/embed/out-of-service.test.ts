@@ -23,6 +23,17 @@ const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const RESET = /read ECONNRESET/;
 const TCP = { kind: 'tcp', text: '', address: '127.0.0.1', port: 0 } as const;
 const TRUSTING = { rejectUnauthorized: false };
+/** Clients also take a redirect or a 404 as a sign of life. */
+const FOR_CLIENTS = ['/v3/kv/put', '/v3beta/kv/put', '//v3/kv/put', '/version', '/v2/keys', '/'];
+const FOR_OPERATORS = [
+  '/livez',
+  '/readyz/backup',
+  '/health?serializable=true',
+  '/metrics',
+  '/findings',
+  '/debug/vars',
+  '/debug/pprof/heap',
+];
 
 async function start(
   context: TestContext,
@@ -73,8 +84,8 @@ for (const secure of [false, true]) {
       // This connection is kept.
       if (isReady) assert.equal(await ask('/v3/kv/put'), 'ok');
       service.set('out', 'full');
-      for (const path of ['/v3/kv/put', '/v3beta/kv/put']) await assert.rejects(ask(path), RESET);
-      assert.equal(await ask('/livez'), 'ok');
+      for (const path of FOR_CLIENTS) await assert.rejects(ask(path), RESET, path);
+      for (const path of FOR_OPERATORS) assert.equal(await ask(path), 'ok');
       const place = { host: TCP.address, port };
       const grpc = secure
         ? connectTls({ ...place, ...TRUSTING, ALPNProtocols: ['h2'] })
