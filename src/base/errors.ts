@@ -1,4 +1,4 @@
-import { wordSystemErrors } from './system-errors.js';
+import { messageOf, QUOTA_ERRNO, wordSystemErrors } from './system-errors.js';
 
 /** The status codes of gRPC. */
 export const GrpcCode = {
@@ -173,7 +173,7 @@ export function isEtcdError(error: unknown, name: EtcdErrorName): boolean {
 
 /** A readable text for anything that was thrown. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? wordSystemErrors(error.message) : String(error);
+  return error instanceof Error ? wordSystemErrors(messageOf(error)) : String(error);
 }
 
 /** Anything that was thrown, as an Error. */
@@ -201,9 +201,15 @@ export function causesOf(error: unknown): NodeJS.ErrnoException[] {
   return causes;
 }
 
-/** LevelDB's errors have no code. */
-export const isNoSpace = ({ code, message }: NodeJS.ErrnoException): boolean =>
-  code === 'ENOSPC' || message.includes('No space left on device');
+/** Whether it is `EDQUOT`. LevelDB's errors have only the text of glibc, macOS or musl. */
+export const isOverDiskQuota = (error: NodeJS.ErrnoException): boolean =>
+  error.errno === QUOTA_ERRNO || /: (?:Dis[ck] q|Q)uota exceeded|EDQUOT: /.test(messageOf(error));
+
+/** Whether the disk is full, or the part of it that a quota allows. LevelDB's errors have no code. */
+export const isNoSpace = (error: NodeJS.ErrnoException): boolean =>
+  error.code === 'ENOSPC' ||
+  error.message.includes('No space left on device') ||
+  isOverDiskQuota(error);
 
 /** The `code` of the error for a server whose certificate is not valid for the name that was dialed. */
 export const WRONG_HOST_CODE = 'KVORUM_CERT_WRONG_HOST';

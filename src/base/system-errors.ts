@@ -1,4 +1,5 @@
 /** Words the errors of the operating system as Go does: `open /a: read-only file system`. */
+import { constants } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 
 /** Node's wording: `EROFS: read-only file system, rename '/a' -> '/b'`. It may be part of a longer message. */
@@ -24,8 +25,23 @@ const REASONS: Readonly<Record<string, string>> = {
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
 const NO_WORKING_DIRECTORY = 'the working directory has been removed: change to another one';
 
+/** Node.js knows neither a code nor a text for `EDQUOT`. */
+export const QUOTA_ERRNO = -constants.errno.EDQUOT;
+const UNNAMED_QUOTA = `Unknown system error ${QUOTA_ERRNO}: Unknown system error ${QUOTA_ERRNO}`;
+const NAMED_QUOTA = 'EDQUOT: disk quota exceeded';
+
+/** Words `EDQUOT` in a text as Node.js words other errors. */
+export const nameQuota = (text: string): string => text.replaceAll(UNNAMED_QUOTA, NAMED_QUOTA);
+
+/** The message of an error, in which `EDQUOT` is named. That of `writeSync` lacks even the number. */
+export function messageOf({ errno, message }: NodeJS.ErrnoException): string {
+  if (errno !== QUOTA_ERRNO) return nameQuota(message);
+  return nameQuota(message).replace('UNKNOWN: unknown error', NAMED_QUOTA);
+}
+
 /** Other messages, and the users' text in them, may have the same form. */
 const isOfNode = (code: string, text: string): boolean =>
+  `${code}: ${text}` === NAMED_QUOTA ||
   [...getSystemErrorMap().values()].some(([name, words]) => name === code && words === text);
 
 /**
@@ -35,7 +51,7 @@ const isOfNode = (code: string, text: string): boolean =>
 export function wordSystemErrors(message: string, includesAll = false): string {
   if (message.includes('uv_cwd'))
     return message.replace(/\bENOENT: .*uv_cwd/, NO_WORKING_DIRECTORY);
-  return message.replace(
+  return nameQuota(message).replace(
     NODE_ERROR,
     (whole, code: string, text: string, call: string, path?: string, target?: string) => {
       if (!isOfNode(code, text)) return whole;
@@ -52,6 +68,6 @@ export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = '' } = error as NodeJS.ErrnoException;
   if (code === 'ENOENT') return 'no such file or directory';
-  const [[, , text] = []] = error.message.matchAll(NODE_ERROR);
+  const [[, , text] = []] = messageOf(error).matchAll(NODE_ERROR);
   return REASONS[code] ?? text ?? error.message;
 }

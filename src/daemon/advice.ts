@@ -1,5 +1,5 @@
 import { resolve, sep } from 'node:path';
-import { causesOf, isNoSpace } from '../base/errors.js';
+import { causesOf, isNoSpace, isOverDiskQuota } from '../base/errors.js';
 import type { Config, ListenUrl, TlsConfig } from '../config/index.js';
 
 /** `df` may show space although no file can be created. */
@@ -13,6 +13,7 @@ export function adviceFor(error: unknown, config: Config): string | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   if (syscall === 'listen') return adviceForAddress(error, config);
+  if (isOverDiskQuota(error)) return 'the disk quota is used up: free space, or raise the quota';
   const directory = path === undefined ? undefined : directoryWith(config, path);
   if (directory !== undefined) return adviceForDirectory(code, directory);
   // The errors of a write name no file.

@@ -3,7 +3,7 @@ import pino from 'pino';
 import { backgroundClock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
-import { reasonOf } from '../base/system-errors.js';
+import { nameQuota, reasonOf } from '../base/system-errors.js';
 import type { LoggingConfig, LogRotation } from '../config/index.js';
 import { LogFile, OPENING } from './log-file.js';
 
@@ -168,7 +168,8 @@ export function createLogger(config: LoggingConfig, caller: string): DaemonLogge
   const isJournal = config.outputs.includes(JOURNAL) && process.env.JOURNAL_STREAM !== undefined;
   const nowMicroseconds = microsecondClock();
   const write = (line: string): void => {
-    const plain = config.format === 'console' ? toConsoleLine(line) : line;
+    // Callers also log the messages and stacks of errors as they are.
+    const plain = nameQuota(config.format === 'console' ? toConsoleLine(line) : line);
     const shown = isJournal ? `${journalPriority(line)}${plain}` : plain;
     for (const destination of destinations) destination.write(shown);
   };

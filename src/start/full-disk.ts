@@ -1,4 +1,4 @@
-import { causesOf, errorText, isNoSpace } from '../base/errors.js';
+import { causesOf, errorText, isNoSpace, isOverDiskQuota } from '../base/errors.js';
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
@@ -22,6 +22,8 @@ export class FullDisk {
   #options: ServerOptions | undefined;
   /** As of the last run in this process. */
   #memberCount: number | undefined;
+  /** The free space does not show the quota of a user, so only another start can find out whether it allows more. */
+  #isQuotaHidden = false;
 
   constructor(dependencies: { readonly disk: Disk; readonly logger: Logger }) {
     this.#disk = dependencies.disk;
@@ -41,14 +43,17 @@ export class FullDisk {
     return server;
   }
 
-  /** Whether waiting can help. It cannot if inodes or a quota have run out, or the member has no data yet. */
+  /** Whether waiting can help. It cannot if inodes have run out, or the member has no data yet. */
   async isCauseOf(failure: unknown): Promise<boolean> {
     if (this.#options === undefined || !causesOf(failure).some(isNoSpace)) return false;
     const { dataDir, initialMembers, initialClusterState } = this.#options;
     const byFlags = initialClusterState === 'existing' ? Infinity : initialMembers.length;
     if ((this.#memberCount ?? byFlags) < 2) return false;
     const { backendPath } = layoutOf(dataDir);
-    if (!(await this.#disk.exists(backendPath)) || (await this.#hasRoom('rewrite'))) return false;
+    if (!(await this.#disk.exists(backendPath))) return false;
+    const hasRoom = await this.#hasRoom('rewrite');
+    if (hasRoom && !causesOf(failure).some(isOverDiskQuota)) return false;
+    this.#isQuotaHidden = hasRoom;
     const fields = { error: errorText(failure) };
     this.#logger.error(`${OUT_OF_SERVICE}: free space or enlarge the volume`, fields);
     return true;
@@ -56,6 +61,7 @@ export class FullDisk {
 
   /** Resolves when another start is worth trying. Rejects when the scope closes. */
   async wait(scope: Scope): Promise<void> {
+    if (this.#isQuotaHidden) return await scope.sleep(RETRY_MS);
     for (let waitedMs = CHECK_MS; ; waitedMs += CHECK_MS) {
       await scope.sleep(CHECK_MS);
       if (await this.#hasRoom(waitedMs < RETRY_MS ? 'rewrite' : 'alarm')) return;

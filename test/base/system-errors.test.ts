@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import test from 'node:test';
 import { errorText } from '../../src/base/errors.js';
 import { reasonOf, wordSystemErrors } from '../../src/base/system-errors.js';
+import { NODE_QUOTA_ERRORS } from '../support/quota-errors.js';
 
 for (const [message, worded] of Object.entries({
   "EROFS: read-only file system, mkdir '/a'": 'mkdir /a: read-only file system',
@@ -20,6 +21,16 @@ test('a fault of the disk keeps its code in logs', () => {
   const message = 'ENOSPC: no space left on device, write';
   assert.equal(errorText(new Error(message)), message);
   assert.equal(wordSystemErrors(message, true), 'write: no space left on device');
+});
+
+test('an exceeded quota is named as in etcd, although Node.js has no name for it', () => {
+  for (const error of NODE_QUOTA_ERRORS) {
+    assert.equal(errorText(error), 'EDQUOT: disk quota exceeded, write');
+    assert.equal(wordSystemErrors(errorText(error), true), 'write: disk quota exceeded');
+    assert.equal(reasonOf(error), 'disk quota exceeded');
+  }
+  const wrapped = `cannot save (${NODE_QUOTA_ERRORS[0]?.message} '/a')`;
+  assert.equal(wordSystemErrors(wrapped, true), 'cannot save (write /a: disk quota exceeded)');
 });
 
 test('a text that only has the form of such an error stays as it is', () => {

@@ -3,7 +3,7 @@
 import type { ErrorOptions, ParseOptionsResult } from 'commander';
 import { asError } from '../../base/errors.js';
 import { goQuote } from '../../base/go/text.js';
-import { wordSystemErrors } from '../../base/system-errors.js';
+import { messageOf, wordSystemErrors } from '../../base/system-errors.js';
 import { PflagCommand, UsageError } from './arguments.js';
 import {
   type Command,
@@ -202,7 +202,7 @@ export class ProgramRun<Context> {
   /** Prints an error and, if the command line is wrong, the usage; returns the exit code. */
   explain(error: unknown): number {
     const { terminal } = this.#host;
-    const message = wordSystemErrors(asError(error).message, true);
+    const message = wordSystemErrors(messageOf(asError(error)), true);
     if (message !== '') terminal.writeError(`Error: ${message}\n`);
     if (error instanceof UsageError) {
       terminal.writeError(`${this.#root.selectedUsage()}\n`);

@@ -9,6 +9,7 @@
  */
 
 import { join } from 'node:path';
+import { asError, isNoSpace } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
 import { knob } from '../../base/knob.js';
 import { type Disk, hasCode, promised } from '../disk.js';
@@ -248,9 +249,10 @@ async function linkTables(
       return files;
     } catch (error) {
       if (hasCode(error, 'ENOENT') && attempt < MAX_ATTEMPTS) continue;
+      if (hasCode(error, 'ENOENT') || hasCode(error, 'EIO') || isNoSpace(asError(error)))
+        throw error;
       // Systems report in many ways that they have no links, or do not allow them.
-      if (!['ENOENT', 'ENOSPC', 'EIO'].some((code) => hasCode(error, code))) return undefined;
-      throw error;
+      return undefined;
     }
   }
 }

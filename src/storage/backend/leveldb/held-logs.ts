@@ -11,6 +11,7 @@
  * the logs again.
  */
 import { join } from 'node:path';
+import { asError, isNoSpace } from '../../../base/errors.js';
 import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, readWholeFile } from '../../disk.js';
@@ -65,7 +66,7 @@ export class HeldLogs {
         await disk.link(join(this.#path, name), join(directory, name));
       }
     } catch (error) {
-      if (['EIO', 'ENOSPC'].some((code) => hasCode(error, code))) throw error;
+      if (hasCode(error, 'EIO') || isNoSpace(asError(error))) throw error;
       // Systems report in many ways that they have no links, or do not allow them.
       this.#logs = [];
       await disk.removeTree(directory);
