@@ -47,7 +47,10 @@ export class LogFile {
     const lines = { write: (line: string) => stream.write(line), reopen: () => this.#reopen() };
     this.#rotating =
       rotation &&
-      new RotatingFile({ ...rotation, path }, { stream: lines, unixMs: () => clock.unixMs() });
+      new RotatingFile(
+        { ...rotation, path },
+        { stream: lines, unixMs: () => clock.unixMs(), onFailure },
+      );
     stream.on('error', ({ syscall }: NodeJS.ErrnoException) => {
       // Each failed attempt leaves a listener that closes the old descriptor. By the second time, that may be another file's.
       if (syscall === 'open') stream.removeAllListeners('ready');
@@ -69,6 +72,7 @@ export class LogFile {
   async stop(): Promise<void> {
     this.#stopLooking();
     await this.#looking;
+    await this.#rotating?.flushed();
     await this.#opened;
   }
 

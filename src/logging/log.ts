@@ -6,6 +6,7 @@ import type { LogFields, Logger } from '../base/logger.js';
 import { nameQuota, reasonOf } from '../base/system-errors.js';
 import type { LoggingConfig, LogRotation } from '../config/index.js';
 import { LogFile, OPENING } from './log-file.js';
+import { LINES_LOST, MAXIMUM_BUFFER_BYTES } from './rotating-file.js';
 
 /** The server's logger: the common interface plus the level `fatal`, for errors that end the process. */
 export interface DaemonLogger extends Logger {
@@ -19,9 +20,6 @@ export interface Destination {
   write(line: string): void;
   close(): Promise<void>;
 }
-
-/** Lines beyond this buffer are dropped while the output accepts nothing (a full pipe, a slow disk). */
-export const MAXIMUM_BUFFER_BYTES = 16 * 1024 * 1024;
 
 /** How long the process waits at its end for its last lines to be written, and for old files to be compressed. */
 const CLOSE_TIMEOUT_MS = 1000;
@@ -75,7 +73,7 @@ export function openOutput(
   });
   // A closed pipe or a full disk must not end the server.
   stream.on('error', (error: Error) => onFailure(errorText(error)));
-  stream.on('drop', () => onFailure('the output is blocked, and log lines are lost'));
+  stream.on('drop', () => onFailure(LINES_LOST));
   const isFile = descriptor === undefined && isOrdinaryFile(output);
   const file = isFile
     ? new LogFile(

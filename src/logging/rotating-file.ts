@@ -1,12 +1,15 @@
 // Not pino-roll: the names of the files and the options must be those of etcd.
-import { createReadStream, createWriteStream, readdirSync, renameSync, statSync } from 'node:fs';
-import { rename, rm, stat } from 'node:fs/promises';
+import { createReadStream, createWriteStream, statSync } from 'node:fs';
+import { readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import type { LogRotation } from '../config/index.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
+/** Lines beyond this buffer are dropped while the output accepts nothing (a full pipe, a slow disk). */
+export const MAXIMUM_BUFFER_BYTES = 16 * 1024 * 1024;
+export const LINES_LOST = 'the output is blocked, and log lines are lost';
 /** The ending of compressed files. */
 export const PACKED = '.gz';
 
@@ -26,6 +29,7 @@ export interface RotatingFileDependencies {
   readonly stream: LineStream;
   /** Milliseconds since 1970. */
   readonly unixMs: () => number;
+  readonly onFailure: (reason: string) => void;
 }
 
 /** An old log file. */
@@ -44,22 +48,35 @@ export class RotatingFile {
   readonly #options: RotatingFileOptions;
   readonly #stream: LineStream;
   readonly #unixMs: () => number;
+  readonly #onFailure: (reason: string) => void;
   #sizeBytes: number;
+  /** Set while the file is being renamed, which takes as long as its disk hangs. */
+  #rotation: Promise<void> | undefined;
+  /** The lines that wait for the rotation. */
+  #held: string[] = [];
+  #heldBytes = 0;
+  /** The time in the name of the last file that was put aside. */
+  #namedMs = 0;
   #cleaning: Promise<void> = Promise.resolve();
 
   constructor(options: RotatingFileOptions, dependencies: RotatingFileDependencies) {
     this.#options = options;
     this.#stream = dependencies.stream;
     this.#unixMs = dependencies.unixMs;
+    this.#onFailure = dependencies.onFailure;
     this.#sizeBytes = sizeOf(options.path);
   }
 
   write(line: string): void {
     const lineBytes = Buffer.byteLength(line);
     const isFull = this.#sizeBytes + lineBytes > this.#options.maxSizeBytes;
-    if (isFull && this.#sizeBytes > 0) this.#rotate();
-    this.#sizeBytes += lineBytes;
-    this.#stream.write(line);
+    if (isFull && this.#sizeBytes > 0) this.#rotation ??= this.#rotate();
+    if (this.#rotation === undefined) this.#pass(line, lineBytes);
+    else if (this.#heldBytes + lineBytes > MAXIMUM_BUFFER_BYTES) this.#onFailure(LINES_LOST);
+    else {
+      this.#held.push(line);
+      this.#heldBytes += lineBytes;
+    }
   }
 
   /** The file was emptied or replaced, perhaps by another program. */
@@ -67,24 +84,41 @@ export class RotatingFile {
     this.#sizeBytes = Math.min(this.#sizeBytes, sizeBytes);
   }
 
-  /** Resolves when no old file is being compressed or removed. */
-  settled(): Promise<void> {
-    return this.#cleaning;
+  /** Resolves when the stream has all lines. */
+  async flushed(): Promise<void> {
+    while (this.#rotation !== undefined) await this.#rotation;
   }
 
-  #rotate(): void {
+  /** Resolves when no old file is being renamed, compressed or removed. */
+  async settled(): Promise<void> {
+    await this.flushed();
+    await this.#cleaning;
+  }
+
+  #pass(line: string, lineBytes: number): void {
+    this.#sizeBytes += lineBytes;
+    this.#stream.write(line);
+  }
+
+  async #rotate(): Promise<void> {
     const { path } = this.#options;
     try {
       // The write in progress still goes to the old file; buffered lines go to the new one.
-      renameSync(path, join(dirname(path), this.#backupName()));
+      await rename(path, join(dirname(path), await this.#backupName()));
+      this.#stream.reopen();
+      this.#sizeBytes = 0;
+      this.#cleaning = this.#cleaning.then(() => this.#clean()).catch(() => {});
     } catch {
       // Rotation has failed: let the file grow, and try again later.
       this.#sizeBytes /= 2;
-      return;
     }
-    this.#stream.reopen();
-    this.#sizeBytes = 0;
-    this.#cleaning = this.#cleaning.then(() => this.#clean()).catch(() => {});
+    const [first, ...others] = this.#held;
+    this.#held = [];
+    this.#heldBytes = 0;
+    this.#rotation = undefined;
+    // After a failure, this line would otherwise begin the next attempt.
+    if (first !== undefined) this.#pass(first, Buffer.byteLength(first));
+    for (const line of others) this.write(line);
   }
 
   /** The current time as file names show it: a local time is treated as if it were UTC. */
@@ -94,11 +128,13 @@ export class RotatingFile {
     return usesLocalTime ? nowMs - new Date(nowMs).getTimezoneOffset() * 60_000 : nowMs;
   }
 
-  #backupName(): string {
+  async #backupName(): Promise<string> {
     const { path, maxBackups } = this.#options;
     // The names decide which files are kept, so this one must be the latest even if the clock was set back.
-    const [newest] = maxBackups > 0 ? backupsOf(path) : [];
-    const atMs = Math.max(this.#nowMs, (newest?.atMs ?? 0) + 1);
+    const [newest] = maxBackups > 0 ? await backupsOf(path) : [];
+    // Lines that were held may fill several files within a millisecond.
+    const atMs = Math.max(this.#nowMs, (newest?.atMs ?? 0) + 1, this.#namedMs + 1);
+    this.#namedMs = atMs;
     const time = new Date(atMs).toISOString().slice(0, -1).replaceAll(':', '-');
     const extension = extname(path);
     return `${basename(path, extension)}-${time}${extension}`;
@@ -108,7 +144,7 @@ export class RotatingFile {
   async #clean(): Promise<void> {
     const { path, maxBackups, maxAgeDays, compress } = this.#options;
     const directory = dirname(path);
-    let kept = backupsOf(path);
+    let kept = await backupsOf(path);
     const isTooOld = ({ atMs }: Backup) => atMs < this.#nowMs - maxAgeDays * DAY_MS;
     const surplus = new Set(maxBackups > 0 ? kept.slice(maxBackups) : []);
     if (maxAgeDays > 0) for (const backup of kept.filter(isTooOld)) surplus.add(backup);
@@ -120,11 +156,11 @@ export class RotatingFile {
 }
 
 /** The old files of the log at `path`, newest first. */
-export function backupsOf(path: string): Backup[] {
+export async function backupsOf(path: string): Promise<Backup[]> {
   const extension = extname(path);
   const prefix = `${basename(path, extension)}-`;
   const backups: Backup[] = [];
-  for (const name of readdirSync(dirname(path))) {
+  for (const name of await readdir(dirname(path))) {
     const plain = name.endsWith(PACKED) ? name.slice(0, -PACKED.length) : name;
     if (!plain.startsWith(prefix) || !plain.endsWith(extension)) continue;
     const time = plain.slice(prefix.length, plain.length - extension.length);

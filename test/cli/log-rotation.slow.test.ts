@@ -4,6 +4,7 @@ import {
   appendFileSync,
   closeSync,
   existsSync,
+  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -15,7 +16,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { type Config, type LogRotation, loadConfig, StartError } from '../../src/config/index.js';
 import { createLogger } from '../../src/logging/log.js';
-import { RotatingFile } from '../../src/logging/rotating-file.js';
+import { LINES_LOST, MAXIMUM_BUFFER_BYTES, RotatingFile } from '../../src/logging/rotating-file.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
 
@@ -38,29 +39,34 @@ function rotating(context: TestContext, changes: Partial<LogRotation>, name = 'e
     write: (line: string) => appendFileSync(path, line),
     reopen: () => writeFileSync(path, '', { flag: 'a' }),
   };
-  const dependencies = { stream, unixMs: () => time.unixMs };
+  const failures: string[] = [];
+  const onFailure = (reason: string) => void failures.push(reason);
+  const dependencies = { stream, unixMs: () => time.unixMs, onFailure };
   const open = () => new RotatingFile({ ...BASE, ...changes, path }, dependencies);
   const files = () => readdirSync(directory).sort();
   const read = (file: string) => readFileSync(join(directory, file));
-  return { directory, path, time, open, files, read };
+  return { directory, path, time, open, files, read, failures };
 }
 
-test('a file that would get too large is put aside under a name with the time', (context) => {
+test('a file that would get too large is put aside under a name with the time', async (context) => {
   const { open, files, read } = rotating(context, {});
   const file = open();
   file.write('12345\n');
   file.write('abc\n');
   assert.deepEqual(files(), ['etcd.log']);
   file.write('more\n');
+  await file.flushed();
   assert.deepEqual(files(), ['etcd-2026-01-02T03-04-05.678.log', 'etcd.log']);
   assert.equal(read('etcd-2026-01-02T03-04-05.678.log').toString(), '12345\nabc\n');
   assert.equal(read('etcd.log').toString(), 'more\n');
 });
 
-test('what a file holds from before counts', (context) => {
+test('what a file holds from before counts', async (context) => {
   const { path, open, files } = rotating(context, {});
   writeFileSync(path, '123456789\n');
-  open().write('x\n');
+  const file = open();
+  file.write('x\n');
+  await file.flushed();
   assert.equal(files().length, 2);
 });
 
@@ -69,6 +75,36 @@ test('a line above the size has a file of its own', (context) => {
   open().write('a line that is too long\n');
   assert.deepEqual(files(), ['etcd.log']);
   assert.equal(read('etcd.log').toString(), 'a line that is too long\n');
+});
+
+test('lines wait for the rename, and keep their order over several files', async (context) => {
+  const { open, files, read } = rotating(context, {});
+  const file = open();
+  const lines = ['first one\n', 'second\n', 'third\n', 'fourth\n'];
+  for (const line of lines) file.write(line);
+  assert.deepEqual(files(), ['etcd.log'], 'the caller has not waited for the disk');
+  await file.flushed();
+  assert.deepEqual(files().map(read).map(String), lines);
+});
+
+test('the lines that wait for a rename have a limit, and their loss is reported', async (context) => {
+  const maxSizeBytes = 2 * MAXIMUM_BUFFER_BYTES;
+  const { path, open, read, failures } = rotating(context, { maxSizeBytes });
+  writeFileSync(path, Buffer.alloc(maxSizeBytes));
+  const file = open();
+  for (let count = 0; count < 5; count++) file.write('x'.repeat(MAXIMUM_BUFFER_BYTES / 4));
+  await file.flushed();
+  assert.deepEqual(failures, [LINES_LOST]);
+  assert.equal(read('etcd.log').length, MAXIMUM_BUFFER_BYTES);
+});
+
+test('a rename that fails loses no line', async (context) => {
+  const { directory, open, read } = rotating(context, {});
+  mkdirSync(join(directory, 'etcd-2026-01-02T03-04-05.678.log', 'in the way'), { recursive: true });
+  const file = open();
+  for (const line of ['123456789\n', 'a line that is too long\n']) file.write(line);
+  await file.flushed();
+  assert.equal(read('etcd.log').toString(), '123456789\na line that is too long\n');
 });
 
 test('only so many backups are kept, the newest, and other files are left alone', async (context) => {
@@ -80,6 +116,7 @@ test('only so many backups are kept, the newest, and other files are left alone'
   for (let count = 0; count < 5; count++) {
     time.unixMs = START_MS + count * 1000;
     file.write('123456789\n');
+    await file.flushed();
   }
   await file.settled();
   assert.deepEqual(files(), [
@@ -98,6 +135,7 @@ async function keptOfThree(context: TestContext, times: readonly string[], usesL
   for (const text of times) {
     time.unixMs = Date.parse(text);
     file.write(`${text}\n`);
+    await file.flushed();
   }
   await file.settled();
   return files().map((name) => read(name).toString().trim());
@@ -127,6 +165,7 @@ test('backups beyond their age are removed', async (context) => {
   for (const days of [0, 1, 2, 5]) {
     time.unixMs = START_MS + days * DAY_MS;
     file.write('123456789\n');
+    await file.flushed();
   }
   await file.settled();
   assert.deepEqual(files(), [

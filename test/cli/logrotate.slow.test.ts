@@ -1,7 +1,7 @@
 /** What logrotate and people do to the log and the audit log of a running member. */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
@@ -57,15 +57,17 @@ test('a log that is emptied has no hole', async (t) => {
   assert.match(read(path), /^\d+\n/);
 });
 
-test('what another program has taken away does not count for the rotation', (t) => {
+test('what another program has taken away does not count for the rotation', async (t) => {
   const path = join(temporaryDirectory(t), 'etcd.log');
   fs.writeFileSync(path, '123456789\n');
   const limits = { maxSizeBytes: 10, maxAgeDays: 0, maxBackups: 0 };
-  const stream = { write() {}, reopen: () => assert.fail('the file was rotated') };
+  const stream = { write() {}, reopen() {} };
   const options = { path, ...limits, usesLocalTime: false, compress: false };
-  const file = new RotatingFile(options, { stream, unixMs: () => 0 });
+  const file = new RotatingFile(options, { stream, unixMs: () => 0, onFailure: assert.fail });
   file.shrankTo(0);
   file.write('more\n');
+  await file.flushed();
+  assert.deepEqual(fs.readdirSync(dirname(path)), ['etcd.log']);
 });
 
 test("history finds authors in logrotate's files", async (t) => {

@@ -23,7 +23,7 @@ import * as pipelinedResponses from '../../src/embed/pipelined-responses.js';
 import * as profiles from '../../src/http/profiles.js';
 import * as requestBody from '../../src/http/request-body.js';
 import * as lessor from '../../src/lease/lessor.js';
-import * as log from '../../src/logging/log.js';
+import * as log from '../../src/logging/rotating-file.js';
 import * as mvcc from '../../src/mvcc/defaults.js';
 import * as inspector from '../../src/mvcc/inspect/inspector.js';
 import * as prefixes from '../../src/mvcc/inspect/prefixes.js';
@@ -323,7 +323,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     ['key in the audit log', size(auditChanges.MAX_KEY_BYTES), 'truncated'],
     ['changes in one line of it', count(auditChanges.MAX_CHANGES), 'left out'],
-    ['log lines that the output has not taken', size(log.MAXIMUM_BUFFER_BYTES), 'dropped'],
+    [
+      'log lines that wait for the output, and again for a rotation',
+      size(log.MAXIMUM_BUFFER_BYTES),
+      'dropped',
+    ],
     ['key in a trace', size(requestDetails.MAX_KEY_BYTES), 'truncated'],
     ['spans that wait for the collector', count(spanQueue.MAX_WAITING), 'dropped'],
     ['CPU profile', seconds(profiles.MAX_SECONDS), 'refused'],

@@ -37,14 +37,15 @@ async function searchLog(path: string, search: AuthorSearch, oldestSought: numbe
   const stats = await stat(path).catch(async (error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
     // After a rotation there are only old files, until the member opens the name again.
-    if (backupsOf(path).length === 0 && (await logrotateFilesOf(path)).length === 0) throw error;
+    if ((await backupsOf(path)).length === 0 && (await logrotateFilesOf(path)).length === 0)
+      throw error;
     return undefined;
   });
   // Reading a pipe would take its lines away from their real reader.
   if (stats !== undefined && !stats.isFile()) throw new Error('not a regular file');
   if (await searchBack([path], search, oldestSought)) return;
   // Listed only now, to include a file that was rotated meanwhile.
-  const oldFiles = backupsOf(path).map(({ name }) => join(dirname(path), name));
+  const oldFiles = (await backupsOf(path)).map(({ name }) => join(dirname(path), name));
   await searchBack(oldFiles, search, oldestSought);
   await searchBack(await logrotateFilesOf(path), search, oldestSought);
 }
