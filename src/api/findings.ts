@@ -8,8 +8,12 @@ import { unary } from './rpc.js';
 export function findingsMethod(member: AccessSource, findings: Findings): RpcMethod {
   return unary(Inspect.methods.findings.path, 'open', (bytes, reply, context) => {
     FindingsRequest.decode(bytes);
-    const restricted = !isAdminNow(member, context);
-    const report = restricted ? findings.publicReport() : findings.report();
-    reply(null, FindingsResponse.encode({ ...report, restricted }));
+    const answer = (): void => {
+      const restricted = !isAdminNow(member, context);
+      const report = restricted ? findings.publicReport() : findings.report();
+      reply(null, FindingsResponse.encode({ ...report, restricted }));
+    };
+    // Operators run `status` right after a renewal.
+    findings.refreshCertificates().then(answer).catch(reply);
   });
 }

@@ -115,8 +115,9 @@ export async function startMember(
   const limits = connectionBudget(maxOpenFiles());
   const peerTls = tlsOptions('peer', config, tools);
   const clientTls = tlsOptions('client', config, tools);
+  const tlsToPeers = connectTls(peerTls, tools);
   const connector = new NodePeerConnector(
-    connectTls(peerTls, tools),
+    tlsToPeers,
     localAddress(config, log),
     logger.child('peer/dialer'),
   );
@@ -188,6 +189,7 @@ export async function startMember(
   } finally {
     repairs.signal.removeEventListener('abort', closeStorage);
   }
+  tlsToPeers.follow(server.scope);
   warnOfOpenPeerPort(sockets.peers.served, requiresClientCertificates(peerTls), {
     auth: server.auth,
     logger: log,

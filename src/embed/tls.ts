@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.js';
 import { withCause } from '../base/errors.js';
 import { certificateDirectory } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
 import type { PeerTls, PeerUrl } from '../peer/index.js';
 import {
@@ -100,7 +101,10 @@ export function acceptTls(
  * Creates TLS connections to `https` URLs of other members.
  * @throws StartError
  */
-export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): PeerTls {
+export function connectTls(
+  tls: TlsOptions,
+  dependencies: TlsDependencies,
+): PeerTls & Pick<TlsConnector, 'follow'> {
   const connect = (): TlsConnector => new TlsConnector(tls, dependencies);
   // Check the files now, at the start. If no files are configured, wait for the first TLS connection, because
   // OpenSSL needs 20 ms to read the system's CAs.
@@ -108,12 +112,13 @@ export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): Peer
     (path) => path !== '',
   );
   let connector = hasFiles ? translateErrors(connect) : undefined;
-  return (url) => {
+  const optionsFor: PeerTls = (url) => {
     connector ??= connect();
     const { host, port, socketPath } = url;
     const address = socketPath === undefined ? { host, port } : { path: socketPath };
     return { dial: connector.dialer(nameOf(url), address) };
   };
+  return Object.assign(optionsFor, { follow: (scope: Scope) => connector?.follow(scope) });
 }
 
 /**

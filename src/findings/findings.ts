@@ -2,7 +2,7 @@ import type { Logger } from '../base/logger.js';
 import type { SharedSettings } from '../peer/index.js';
 import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
-import type { CertificateEnd } from '../transport/index.js';
+import type { CertificateEnd, CertificateEnds } from '../transport/index.js';
 import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
 import { ofClocks } from './clocks.js';
 import { FreeSpace } from './free-space.js';
@@ -74,7 +74,7 @@ export interface FindingsDependencies {
   readonly server: GuardedServer;
   readonly logger: Logger;
   readonly backup?: BackupState | undefined;
-  readonly certificates?: readonly { ends(): CertificateEnd[] }[];
+  readonly certificates?: readonly Pick<CertificateEnds, 'ends' | 'refresh'>[];
   /** The findings about ports that are not protected, with or without authentication. */
   readonly exposure?: (hasUsers: boolean) => Found;
   readonly installation?: Sampler;
@@ -123,7 +123,13 @@ export class Findings {
       const sample = async (): Promise<void> => await sampler.sample();
       scope.spawn(sample().then(() => scope.every(SAMPLE_INTERVAL_MS, sample)));
     }
+    scope.every(SAMPLE_INTERVAL_MS, () => this.refreshCertificates());
     scope.setInterval(() => this.#log(), SAMPLE_INTERVAL_MS);
+  }
+
+  /** Looks for renewed files. It does not wait long for a disk that hangs. */
+  async refreshCertificates(): Promise<void> {
+    await Promise.all((this.#dependencies.certificates ?? []).map((files) => files.refresh()));
   }
 
   certificateEnds(): CertificateEnd[] {

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { readKey } from '../../src/backup/index.js';
 import { runEtcdutl } from '../../src/cli/etcdutl.js';
-import { fileVersions, readTlsFile } from '../../src/transport/tls/files.js';
+import { ChangingFile, readTlsFile } from '../../src/transport/tls/files.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
@@ -122,11 +122,12 @@ test('a pipe gives a key or certificate at each reading, also after it is remove
   const key = pipeWith(t, 'ab'.repeat(32));
   for (let i = 0; i < 2; i++) assert.deepEqual(await readKey(key), Buffer.alloc(32, 0xab));
   const path = pipeWith(t, 'certificate');
-  const version = fileVersions([path]);
+  const file = new ChangingFile(path);
   for (const step of [() => {}, () => {}, () => rmSync(path)]) {
     step();
     assert.equal(readTlsFile(path).toString(), 'certificate');
-    assert.equal(fileVersions([path]), version);
+    assert.equal(String(await file.read()), 'certificate');
+    assert.equal(await file.version(), file.first.version);
   }
   await assert.rejects(readKey('/dev/zero'), /has more than \d+ bytes/);
 });

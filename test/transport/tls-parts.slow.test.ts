@@ -20,7 +20,7 @@ import { selfSignedCertificate, selfSignedFiles } from '../../src/transport/tls/
 import { type CertificateFiles, requireOpenssl, TestCa } from '../support/certificates.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
-import { dialWith, PLAIN } from './tls-server.js';
+import { checkFiles, dialWith, PLAIN } from './tls-server.js';
 
 const DEPENDENCIES = { clock: systemClock, logger: silentLogger };
 const YEAR_MS = 365 * 24 * 3600 * 1000;
@@ -63,7 +63,7 @@ test('self-made certificates are made once, and their key is private', (t) => {
   });
 });
 
-test('files are loaded when they change and once more a little later, also if they are from the future', (t) => {
+test('files are loaded when they change and once more a little later, also if they are from the future', async (t) => {
   const path = join(temporaryDirectory(t), 'certificate');
   writeFileSync(path, 'first');
   // This clock says 1970.
@@ -71,16 +71,17 @@ test('files are loaded when they change and once more a little later, also if th
   let loads = 0;
   const load = (): number => ++loads;
   const files = new Reloading({ paths: [path], load, label: 'files' }, { ...DEPENDENCIES, clock });
-  const looks = (): number[] => [files.current, files.current];
-  assert.deepEqual(looks(), [1, 1]);
+  const look = (): Promise<number> => files.refresh().then(() => files.current);
+  const looks = async (): Promise<number[]> => [await look(), await look()];
+  assert.deepEqual(await looks(), [1, 1]);
   clock.advance(3000);
-  assert.deepEqual(looks(), [2, 2]);
+  assert.deepEqual(await looks(), [2, 2]);
   writeFileSync(path, 'the second');
-  assert.deepEqual(looks(), [3, 3]);
+  assert.deepEqual(await looks(), [3, 3]);
   clock.advance(3000);
-  assert.deepEqual(looks(), [4, 4]);
+  assert.deepEqual(await looks(), [4, 4]);
   clock.advance(3000);
-  assert.deepEqual(looks(), [4, 4]);
+  assert.deepEqual(await looks(), [4, 4]);
 });
 
 test('a CA counts also if a space follows the first line of its certificate', (t) => {
@@ -254,8 +255,9 @@ test('an outgoing connection shows the client certificate, and trusts only what 
   const trusting = new TlsConnector({ ...PLAIN, ...own, isSelfSigned: true }, DEPENDENCIES);
   await dial(t, foreign, trusting, 'localhost');
 
-  // A renewed CA counts from the next connection on.
+  // A renewed CA counts from the next check on.
   writeFileSync(authority.caFile, readFileSync(stranger.caFile));
+  await checkFiles(connector);
   await dial(t, foreign, connector, 'localhost');
 });
 

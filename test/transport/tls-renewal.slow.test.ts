@@ -1,15 +1,19 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import promises from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import test from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { TlsConnector } from '../../src/transport/tls/connector.js';
-import { Reloading } from '../../src/transport/tls/reloading.js';
+import { PATIENCE_MS, Reloading } from '../../src/transport/tls/reloading.js';
 import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { until } from '../support/wait.js';
 import {
+  checkFiles,
   dial,
   dialWith,
   echo,
@@ -114,12 +118,13 @@ test('a member shows others its renewed certificate, also if the file of CAs is 
   const connector = new TlsConnector(tls, { clock: systemClock, logger: new LogLines() });
   rmSync(tls.trustedCaFile);
   const { certFile } = authority.issue('member');
+  await checkFiles(connector);
   const socket = await dialWith(t, port, connector.dialer('localhost'));
   const { serialNumber } = new X509Certificate(readFileSync(certFile));
   assert.equal(socket.getX509Certificate()?.serialNumber, serialNumber);
 });
 
-test('a file that stays damaged is complained of every hour', (t) => {
+test('a file that stays damaged is complained of every hour', async (t) => {
   const path = join(temporaryDirectory(t), 'certificate');
   writeFileSync(path, 'good');
   const clock = new ManualClock();
@@ -130,11 +135,42 @@ test('a file that stays damaged is complained of every hour', (t) => {
   const file = new Reloading({ paths: [path], load, label: 'files' }, { clock, logger });
   writeFileSync(path, 'damaged');
   for (let minute = 0; minute < 150; minute++) {
-    file.current;
+    await file.refresh();
     clock.advance(60_000);
   }
   assert.deepEqual(
     logger.lines.map(({ error }) => error),
     ['damaged', 'damaged', 'damaged'],
   );
+});
+
+test('while the disk hangs, handshakes use the files that they know, and one call waits for it', async (t) => {
+  const path = join(temporaryDirectory(t), 'certificate');
+  writeFileSync(path, 'old');
+  const clock = new ManualClock();
+  const load = (read: (path: string) => Buffer): string => String(read(path));
+  const logger = new LogLines();
+  const file = new Reloading({ paths: [path], load, label: 'files' }, { clock, logger });
+  writeFileSync(path, 'renewed');
+  const { stat } = promises;
+  const hung: (() => void)[] = [];
+  promises.stat = ((name: string) =>
+    new Promise((resolve) => hung.push(() => resolve(stat(name))))) as typeof stat;
+  syncBuiltinESMExports();
+  try {
+    for (let count = 0; count < 2; count++) {
+      const refreshed = file.refresh();
+      await until(() => hung.length > 0);
+      clock.advance(PATIENCE_MS);
+      await refreshed;
+    }
+    // The clock stands still, so these wait for nothing.
+    for (let count = 0; count < 100; count++) await file.refresh();
+    assert.deepEqual([file.current, hung.length], ['old', 1]);
+  } finally {
+    promises.stat = stat;
+    syncBuiltinESMExports();
+  }
+  hung[0]?.();
+  await until(() => file.current === 'renewed');
 });

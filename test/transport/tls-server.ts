@@ -8,6 +8,7 @@ import type { ConnectionLimit } from '../../src/transport/connection-limit.js';
 import { type Listener, listen, sortConnection } from '../../src/transport/listener.js';
 import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/transport/tls/acceptor.js';
 import type { NameService } from '../../src/transport/tls/certificate-rules.js';
+import type { TlsConnector } from '../../src/transport/tls/connector.js';
 import { type Dialer, secured } from '../../src/transport/tls/dialer.js';
 import type { TlsOptions } from '../../src/transport/tls/options.js';
 import { type CertificateFiles, TestCa } from '../support/certificates.js';
@@ -188,4 +189,9 @@ export async function exchange(
   options: ConnectionOptions,
 ): Promise<string> {
   return echo(await dial(t, port, options));
+}
+
+/** Runs the check for changed files that a member runs every second. */
+export function checkFiles(connector: TlsConnector): Promise<unknown> {
+  return new Promise((resolve) => connector.follow({ every: (_, check) => resolve(check()) }));
 }

@@ -88,6 +88,7 @@ export class GrpcProxy {
     this.#clock = clock;
     this.#scope = new Scope(clock);
     this.#logger = logger;
+    upstreamTls?.follow(this.#scope);
     const upstream = new Upstream(options.upstream, { clock, tls: upstreamTls, defaultTls });
     this.#upstream = upstream;
     const namespace = options.namespace === '' ? undefined : new Namespace(options.namespace);

@@ -10,6 +10,7 @@ import type { Clock } from '../../base/clock.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { LogFields, Logger } from '../../base/logger.js';
 import { PLAIN } from '../reset.js';
+import type { CaPool } from './ca-pool.js';
 import { ifWellFormed, parseX509 } from './certificate.js';
 import {
   checkAddress,
@@ -20,6 +21,7 @@ import {
 } from './certificate-rules.js';
 import { type Credentials, checkCiphers, ReloadingContext, serverContext } from './contexts.js';
 import { TlsError } from './errors.js';
+import type { ReadFile } from './files.js';
 import { readKeyPair } from './key-pair.js';
 import { certificateNames, commonName } from './names.js';
 import { checkTlsOptions, requiresClientCertificates, type TlsOptions } from './options.js';
@@ -88,6 +90,7 @@ export class TlsAcceptor {
   readonly #log: LimitedLog;
   readonly #context: ReloadingContext<Context>;
   readonly #revoked: Reloading<RevokedSerials> | undefined;
+  #systemCas: CaPool | undefined;
 
   /** @throws TlsError if the files cannot be used */
   constructor(options: TlsAcceptorOptions, dependencies: TlsAcceptorDependencies) {
@@ -106,13 +109,19 @@ export class TlsAcceptor {
     this.#context = new ReloadingContext({ tls, own: tls, label, create }, { clock, logger });
     const { revocationListFile: list } = tls;
     if (list !== '') {
-      const load = (): RevokedSerials => readRevocationList(list);
+      const load = (read: ReadFile): RevokedSerials => readRevocationList(list, read);
       this.#revoked = new Reloading({ paths: [list], load, label }, { clock, logger });
     }
   }
 
   /** Performs the handshake on a connection whose data is unread, or was put back. */
   accept(plain: Socket): void {
+    void Promise.all([this.#context.refresh(), this.#revoked?.refresh()]).then(() => {
+      if (!plain.destroyed) this.#shakeHands(plain);
+    });
+  }
+
+  #shakeHands(plain: Socket): void {
     const { protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS } = this.#options;
     const { secureContext, verifier } = this.#context.current;
     const remote = { address: addressOf(plain), port: plain.remotePort };
@@ -152,8 +161,14 @@ export class TlsAcceptor {
     const { tls } = this.#options;
     const secureContext = createSecureContext(serverContext(tls, credentials));
     if (!requiresClientCertificates(tls)) return { secureContext, verifier: undefined };
-    const cas = credentials.cas ?? readSystemCaPool();
+    const cas = credentials.cas ?? this.#systemCaPool();
     return { secureContext, verifier: new Verifier(cas, 'client', this.#clock, this.#log) };
+  }
+
+  /** Read only for the first context, because that blocks. */
+  #systemCaPool(): CaPool {
+    this.#systemCas ??= readSystemCaPool();
+    return this.#systemCas;
   }
 
   #admit(applicant: Applicant, verifier: Verifier | undefined): void {

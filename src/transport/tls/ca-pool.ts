@@ -65,8 +65,8 @@ export class CaPool {
  * revocation lists, which etcd refuses here, are skipped.
  * @throws TlsError in Go's wording; also if the file contains none, because then nobody would be trusted
  */
-export function readCaFile(caFile: string): X509Certificate[] {
-  const certificates = pemBlocks(readTlsFile(caFile)).flatMap(({ label, der }) => {
+export function readCaFile(caFile: string, read = readTlsFile): X509Certificate[] {
+  const certificates = pemBlocks(read(caFile)).flatMap(({ label, der }) => {
     const parse = (): X509Certificate => parseX509(der);
     return label === 'CERTIFICATE' ? [inFile(caFile, parse)] : ifWellFormed(parse);
   });
@@ -77,8 +77,8 @@ export function readCaFile(caFile: string): X509Certificate[] {
 }
 
 /** @throws TlsError like {@link readCaFile} */
-export function readCaPool(caFile: string): CaPool {
-  const certificates = readCaFile(caFile);
+export function readCaPool(caFile: string, read = readTlsFile): CaPool {
+  const certificates = readCaFile(caFile, read);
   return new CaPool(
     certificates.map(({ raw }) => raw),
     certificates.map(String),

@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { Clock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
 import { readCaFile } from './ca-pool.js';
+import type { ReadFile } from './files.js';
 import { readKeyPair } from './key-pair.js';
 import type { TlsOptions } from './options.js';
 import { Reloading } from './reloading.js';
@@ -41,8 +42,8 @@ export class CertificateEnds {
     const file = (name: string, path: string, keyFile?: string): CertificateFile[] => {
       if (path === '') return [];
       const flag = isPeer ? `peer-${name}` : name;
-      const load = (): Dated[] =>
-        datesOf(keyFile ? readKeyPair(path, keyFile).chain : readCaFile(path));
+      const load = (read: ReadFile): Dated[] =>
+        datesOf(keyFile ? readKeyPair(path, keyFile, read).chain : readCaFile(path, read));
       const options = { paths: keyFile ? [path, keyFile] : [path], load, label: flag };
       const content = new Reloading(options, { clock, logger: silentLogger });
       return [{ flag, path, content, isVerified: !(isPeer && tls.isSelfSigned) }];
@@ -52,6 +53,11 @@ export class CertificateEnds {
     this.#trusted.push(...file('trusted-ca-file', tls.trustedCaFile));
   }
 
+  async refresh(): Promise<void> {
+    await Promise.all([...this.#own, ...this.#trusted].map(({ content }) => content.refresh()));
+  }
+
+  /** As of the last {@link refresh}. */
   ends(): CertificateEnd[] {
     const own = this.#own.map(({ content, ...file }) => ({ file, dates: content.current }));
     const issuers = own.flatMap(({ dates }) => dates.map(({ issuer }) => issuer));

@@ -5,6 +5,8 @@ import type { Clock } from '../../base/clock.js';
 import { lookupAll } from '../../base/go/net.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
+import type { CaPool } from './ca-pool.js';
 import { checkAllowed } from './certificate-rules.js';
 import { clientContext, clientFiles, ReloadingContext } from './contexts.js';
 import { type Dialer, type TlsClient, tlsDialer, verifierOfServers } from './dialer.js';
@@ -15,7 +17,10 @@ export interface TlsConnectorDependencies {
   readonly logger: Logger;
 }
 
-/** The client side of TLS. As with {@link TlsAcceptor}, changed files are reloaded automatically. */
+/** How often to look for changed files. A {@link Dialer} returns its socket at once, so it cannot wait for that. */
+const REFRESH_MS = 1000;
+
+/** The client side of TLS. */
 export class TlsConnector {
   readonly #tls: TlsOptions;
   readonly #context: ReloadingContext<TlsClient>;
@@ -27,6 +32,9 @@ export class TlsConnector {
     this.#alerts = new RefusalAlerts(tls, dependencies);
     if (!hasNoCertificate(tls)) checkTlsOptions(tls);
     const log = new LimitedLog(dependencies);
+    const ofSystem = verifierOfServers(undefined, dependencies.clock, log);
+    const verifierOf = (cas: CaPool | undefined): TlsClient['verifier'] =>
+      cas === undefined ? ofSystem : verifierOfServers(cas, dependencies.clock, log);
     this.#context = new ReloadingContext(
       {
         tls,
@@ -34,17 +42,20 @@ export class TlsConnector {
         label: 'TLS files for connections to members',
         create: (credentials) => ({
           secureContext: createSecureContext(clientContext(tls, credentials)),
-          verifier: tls.isSelfSigned
-            ? undefined
-            : verifierOfServers(credentials.cas, dependencies.clock, log),
+          verifier: tls.isSelfSigned ? undefined : verifierOf(credentials.cas),
         }),
       },
       dependencies,
     );
   }
 
+  /** Reloads changed files, until `scope` closes. */
+  follow(scope: Pick<Scope, 'every'>): void {
+    scope.every(REFRESH_MS, () => this.#context.refresh());
+  }
+
   /**
-   * Opens connections with the files as they are then. The server's certificate must be valid for `host`; undefined if the
+   * Opens connections with the files that are loaded then. The server's certificate must be valid for `host`; undefined if the
    * server has no name (a Unix socket). If it is refused, the server is told so at `address`.
    */
   dialer(host: string | undefined, address?: NetConnectOpts): Dialer {

@@ -2,6 +2,7 @@ import { constants } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { type CaPool, readCaPool } from './ca-pool.js';
 import { TlsError } from './errors.js';
+import type { ReadFile } from './files.js';
 import { type KeyPair, readKeyPair } from './key-pair.js';
 import { requiresClientCertificates, type TlsOptions } from './options.js';
 import { Reloading, type ReloadingDependencies } from './reloading.js';
@@ -94,17 +95,22 @@ export class ReloadingContext<Context> {
     const { tls, own, label, create } = options;
     const { certFile, keyFile } = own;
     if (certFile !== '') {
-      const load = (): KeyPair => readKeyPair(certFile, keyFile);
+      const load = (read: ReadFile): KeyPair => readKeyPair(certFile, keyFile, read);
       this.#keyPair = new Reloading({ paths: [certFile, keyFile], load, label }, dependencies);
     }
     const { trustedCaFile } = tls;
     if (trustedCaFile !== '') {
-      const load = (): CaPool => readCaPool(trustedCaFile);
+      const load = (read: ReadFile): CaPool => readCaPool(trustedCaFile, read);
       this.#cas = new Reloading({ paths: [trustedCaFile], load, label }, dependencies);
     }
     this.#create = create;
     this.#credentials = this.#load();
     this.#context = create(this.#credentials);
+  }
+
+  /** See {@link Reloading.refresh}. */
+  async refresh(): Promise<void> {
+    await Promise.all([this.#cas?.refresh(), this.#keyPair?.refresh()]);
   }
 
   /** The context for the next handshake. */

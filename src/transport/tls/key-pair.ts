@@ -18,9 +18,9 @@ export interface KeyPair {
  * Reads a certificate and its key.
  * @throws TlsError in Go's wording if they cannot be read or do not match
  */
-export function readKeyPair(certFile: string, keyFile: string): KeyPair {
-  const certBytes = readTlsFile(certFile);
-  const keyBytes = readTlsFile(keyFile);
+export function readKeyPair(certFile: string, keyFile: string, read = readTlsFile): KeyPair {
+  const certBytes = read(certFile);
+  const keyBytes = read(keyFile);
   const chain = inFile(certFile, () => parseCertificates(certBytes));
   const privateKey = inFile(keyFile, () => parseKey(keyBytes));
   const [leaf] = chain;

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { fileVersions } from './files.js';
+import { ChangingFile, type ReadFile } from './files.js';
 
 /**
  * After a change, files may be written to again without a visible change of their time. So they are loaded once more after
@@ -14,11 +14,14 @@ const SETTLING_MS = 2000;
  */
 const COMPLAINT_INTERVAL_MS = 3_600_000;
 
+/** How long a handshake waits for a disk that hangs, before it uses the files that it knows. */
+export const PATIENCE_MS = 500;
+
 export interface ReloadingOptions<Value> {
   /** The files from which the value is created. */
   readonly paths: readonly string[];
   /** Creates the value from the files. Throws if they are invalid. */
-  readonly load: () => Value;
+  readonly load: (read: ReadFile) => Value;
   /** The name of the value in the log. */
   readonly label: string;
 }
@@ -36,38 +39,60 @@ export class Reloading<Value> {
   readonly #options: ReloadingOptions<Value>;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #files: readonly ChangingFile[];
+  #lastCheck: Promise<void> = Promise.resolve();
+  /** Set until that check begins. */
+  #nextCheck: Promise<void> | undefined;
   #versions: string;
   #loadAgainAtMs: number;
   #value: Value;
   #lastComplaint = '';
   #complainAgainAtMs = 0;
 
-  /** @throws the errors of `load` */
+  /** @throws TlsError, and the errors of `load` */
   constructor(options: ReloadingOptions<Value>, dependencies: ReloadingDependencies) {
     this.#options = options;
     this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
     this.#loadAgainAtMs = this.#clock.nowMs() + SETTLING_MS;
-    this.#versions = fileVersions(options.paths);
-    this.#value = options.load();
+    this.#files = options.paths.map((path) => new ChangingFile(path));
+    this.#versions = this.#files.map(({ first }) => first.version).join();
+    this.#value = this.#load(this.#files.map(({ first }) => first.content));
   }
 
-  /** The value for the current files, or the last valid one. */
+  /** The last valid value that {@link refresh} has found. */
   get current(): Value {
-    let versions: string;
-    try {
-      versions = fileVersions(this.#options.paths);
-    } catch (error) {
-      this.#complain(error);
-      return this.#value;
-    }
+    return this.#value;
+  }
+
+  /**
+   * Loads the files if they have changed before this call. One check runs at a time, and later callers share the next.
+   * While the disk hangs, that one never begins, so they wait only until its time is up.
+   */
+  refresh(): Promise<void> {
+    this.#nextCheck ??= new Promise((resolve) => {
+      const cancel = this.#clock.setTimeout(resolve, PATIENCE_MS);
+      this.#lastCheck = this.#lastCheck.then(async () => {
+        this.#nextCheck = undefined;
+        await this.#check();
+        cancel();
+        resolve();
+      });
+    });
+    return this.#nextCheck;
+  }
+
+  async #check(): Promise<void> {
+    const versions = (await Promise.all(this.#files.map((file) => file.version()))).join();
     const nowMs = this.#clock.nowMs();
     const isNew = versions !== this.#versions;
-    if (!isNew && nowMs < this.#loadAgainAtMs) return this.#value;
+    if (!isNew && nowMs < this.#loadAgainAtMs) return;
     this.#versions = versions;
     this.#loadAgainAtMs = isNew ? nowMs + SETTLING_MS : Number.POSITIVE_INFINITY;
     try {
-      this.#value = this.#options.load();
+      const contents: Buffer[] = [];
+      for (const file of this.#files) contents.push(await file.read());
+      this.#value = this.#load(contents);
       this.#lastComplaint = '';
       if (isNew) this.#logger.info(`reloaded changed ${this.#options.label}`, this.#fields());
     } catch (error) {
@@ -75,7 +100,11 @@ export class Reloading<Value> {
       this.#loadAgainAtMs = nowMs + SETTLING_MS;
       this.#complain(error);
     }
-    return this.#value;
+  }
+
+  #load(contents: readonly Buffer[]): Value {
+    const { paths, load } = this.#options;
+    return load((path) => contents[paths.indexOf(path)] ?? Buffer.alloc(0));
   }
 
   #complain(error: unknown): void {

@@ -15,8 +15,8 @@ const EXTENSIONS = 0xa0;
  * signature and dates are not checked.
  * @throws TlsError
  */
-export function readRevocationList(path: string): RevokedSerials {
-  const file = readTlsFile(path);
+export function readRevocationList(path: string, read = readTlsFile): RevokedSerials {
+  const file = read(path);
   return inFile(path, () => parseRevocationList(file));
 }
 
