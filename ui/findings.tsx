@@ -16,6 +16,7 @@ export interface Report {
 export interface SeenMember {
   readonly id: string;
   readonly reached?: boolean;
+  readonly out_of_service?: string;
   readonly release?: string;
   readonly ui_urls?: readonly string[];
 }

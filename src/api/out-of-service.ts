@@ -1,12 +1,20 @@
 import { EtcdError } from '../base/errors.js';
+import { Cluster, Maintenance } from '../proto/generated/etcdserverpb.js';
 import { Inspect } from '../proto/generated/kvorumpb.js';
 import type { ServiceState } from '../server/index.js';
 import type { RpcMethod, StreamCall } from '../transport/index.js';
 import { IGNORING_RECEIVER } from './learner-gate.js';
 import { watched } from './rpc.js';
 
+/** With these, the web UI shows the cluster. */
+const OF_HEALTH: readonly string[] = [
+  Inspect.methods.findings.path,
+  Maintenance.methods.status.path,
+  Cluster.methods.memberList.path,
+];
+
 /**
- * A member that is out of service ends all streams and refuses all calls, except that for its findings. Clients of gRPC
+ * A member that is out of service ends all streams and refuses all calls, except those for its health. Clients of gRPC
  * have lost their connections by then, so this is for the web UI and the open streams of the JSON gateway.
  */
 export function whileInService(methods: readonly RpcMethod[], service: ServiceState): RpcMethod[] {
@@ -19,7 +27,7 @@ export function whileInService(methods: readonly RpcMethod[], service: ServiceSt
     for (const call of open) call.end(refusal());
   });
   return methods.map((method) => {
-    if (method.path === Inspect.methods.findings.path) return method;
+    if (OF_HEALTH.includes(method.path)) return method;
     if (method.kind === 'unary') {
       return {
         ...method,

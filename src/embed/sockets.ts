@@ -1,13 +1,17 @@
+import type { RequestListener } from 'node:http';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Config, ListenUrl } from '../config/index.js';
+import { ofFreeSpace } from '../findings/index.js';
 import { answerWithoutRoom } from '../http/index.js';
 import type { StartActivity } from '../server/index.js';
+import type { FullDisk, Restarts } from '../start/index.js';
+import { nodeDisk } from '../storage/disk.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { ConnectionBudget } from './connection-budget.js';
 import { Listeners, type ServedAddress } from './listeners.js';
 import { acceptTls, checkMetricsUrls, type TlsSide } from './tls.js';
-import { checkWebUiUrls } from './web-ui.js';
+import { checkWebUiUrls, openWebUi } from './web-ui.js';
 
 const OUT = { phase: 'out', onChange() {} } as const;
 
@@ -75,16 +79,27 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   }
 }
 
-/** For a member whose data is closed: answers only probes meanwhile. Other members find its port closed. */
-export async function outOfServiceUntil(
-  wait: () => Promise<void>,
+/** For a member whose data is closed: answers only probes and the web UI meanwhile. Other members find its port closed. */
+export async function outOfServiceUntilRoom(
   config: Config,
+  run: { readonly repairs: Pick<Restarts, 'untilRoom'>; readonly fullDisk: FullDisk },
   dependencies: SocketDependencies,
 ): Promise<void> {
-  const sockets = await bindAll({ ...config, listenPeerUrls: [], listenUiUrls: [] }, dependencies);
-  for (const listeners of [sockets.clients, sockets.httpClients, sockets.metrics])
-    listeners.follow(OUT, { handler: answerWithoutRoom });
-  await wait().finally(() => closeAll(sockets));
+  const { disk_full: full } = await ofFreeSpace(config, nodeDisk, 0);
+  const detail = (run.fullDisk.hadNoAuth && full) || '';
+  const handler: RequestListener = (request, response) =>
+    answerWithoutRoom(request, response, detail);
+  const sockets = await bindAll({ ...config, listenPeerUrls: [] }, dependencies);
+  try {
+    for (const listeners of [sockets.clients, sockets.httpClients])
+      listeners.follow(OUT, { handler });
+    sockets.metrics.follow(OUT, { handler: answerWithoutRoom });
+    if (config.listenUiUrls.length > 0)
+      sockets.webUi.serveHttp(await openWebUi(config, { ...dependencies, metrics: handler }));
+    await run.repairs.untilRoom();
+  } finally {
+    await closeAll(sockets);
+  }
 }
 
 /** The configuration with which the same ports are opened again, also those that the system has chosen. */

@@ -30,7 +30,7 @@ import { sharedSettingsOf } from './shared-settings.js';
 import {
   bindAll,
   closeAll,
-  outOfServiceUntil,
+  outOfServiceUntilRoom,
   type Sockets,
   servedUrl,
   withBoundPorts,
@@ -135,8 +135,7 @@ export async function startMember(
     activity,
     isRepairing: () => repairs.isUnderWay,
   };
-  if (repairs.lacksRoom)
-    await outOfServiceUntil(() => repairs.untilRoom(), run.listening ?? config, binding);
+  if (repairs.lacksRoom) await outOfServiceUntilRoom(run.listening ?? config, run, binding);
   const sockets = await bindAll(run.listening ?? config, binding);
   run.listening ??= withBoundPorts(config, sockets);
   let server: GuardedServer;
@@ -259,7 +258,9 @@ async function serve(
   sockets.clients.follow(server.raft.service, http.clients);
   sockets.httpClients.follow(server.raft.service, http.clients);
   const hasWebUi = sockets.webUi.served.length > 0;
-  const webUi = hasWebUi ? await openWebUi(config, { ...tools, http }) : undefined;
+  const webUi = hasWebUi
+    ? await openWebUi(config, { ...tools, metrics: http.webUiHandler })
+    : undefined;
   if (webUi !== undefined) sockets.webUi.serveHttp(webUi);
   // 6. Wait for a leader, then serve clients.
   const isReady = await Promise.race([server.ready.then(() => true), stopped.then(() => false)]);

@@ -1,7 +1,7 @@
+import type { RequestListener } from 'node:http';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed } from '../config/index.js';
-import type { MemberHttp } from '../http/index.js';
 import {
   hasNoCertificate,
   requiresClientCertificates,
@@ -13,7 +13,8 @@ import type { HttpService } from './http-servers.js';
 import type { ServedAddress } from './listeners.js';
 
 export interface WebUiDependencies {
-  readonly http: MemberHttp;
+  /** Answers `/metrics` and `/findings`. */
+  readonly metrics: RequestListener;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -26,7 +27,7 @@ export interface OpenWebUi extends HttpService {
 /** Serves the web UI on `--listen-ui-urls`. The web UI's module is loaded only here. */
 export async function openWebUi(
   { hostWhitelist, advertiseClientUrls }: Config,
-  { http, clock, logger }: WebUiDependencies,
+  { metrics, clock, logger }: WebUiDependencies,
 ): Promise<OpenWebUi> {
   const { WebUi, readingMethods } = await import('../ui/index.js');
   // The machine's own names are safe against DNS rebinding: whoever controls their DNS records can do worse.
@@ -35,7 +36,7 @@ export async function openWebUi(
   );
   const webUi = await WebUi.open(
     { hostNames: [...hostWhitelist, ...ownNames] },
-    { metrics: http.metricsHandler, clock, logger },
+    { metrics, clock, logger },
   );
   return {
     handler: webUi.handler,

@@ -6,12 +6,22 @@
  */
 export type Severity = 'notice' | 'warning' | 'critical';
 
-/** Why a member is out of service. */
-export const DISK_TROUBLES = {
-  full: 'its disk is full',
-  slow: 'its disk is too slow',
-  link: 'its link to the leader passes no entries',
+/** Why a member is out of service, and what to do. The texts must fit at that member and at the others. */
+export const SERVICE_CAUSES = {
+  full: {
+    trouble: 'its disk is full',
+    advice: 'Free space on the full disk, or enlarge its volume: docs/operations.md, "Disk space".',
+  },
+  slow: {
+    trouble: 'its disk is too slow',
+    advice: 'Check the slow disk, and what else keeps it busy: docs/operations.md, "A slow disk".',
+  },
+  link: {
+    trouble: 'its link to the leader passes no entries',
+    advice: 'Check the MTU and the firewall between the members: docs/operations.md, "A bad link".',
+  },
 };
+const RETURNS = 'The member then catches up, and returns by itself.';
 
 /** Names and severities are strings, because a later version may report new ones. */
 export interface Finding {
@@ -83,10 +93,7 @@ export const CATALOG = {
     'Check the disk, or replace the member.',
     'Check the disk.',
   ),
-  out_of_service: critical(
-    'This member is out of service',
-    'Free space or enlarge the volume if its disk is full, and otherwise check the disk. The member then catches up, and returns by itself: docs/operations.md, "Disk space".',
-  ),
+  out_of_service: critical('This member is out of service', RETURNS),
   disk_full: critical(
     'The disk is almost full',
     'Free space or enlarge the volume now, or the member goes out of service, or puts are refused with NOSPACE.',
@@ -262,10 +269,41 @@ export const lacksQuorum = (findings: readonly Finding[]): boolean =>
 export function withUsableAdvice(findings: readonly Finding[]): Finding[] {
   if (!lacksQuorum(findings)) return [...findings];
   return findings.map((finding) =>
-    Object.hasOwn(CATALOG, finding.name)
+    Object.hasOwn(CATALOG, finding.name) && !finding.advice.includes(RETURNS)
       ? { ...finding, advice: CATALOG[finding.name as FindingName].withoutQuorum }
       : finding,
   );
+}
+
+/**
+ * One member's findings, with the advice for the members that are out of service. `own` is this member's cause, and
+ * `absent` has that of each other member that it misses. An empty cause means none.
+ */
+export function withCauses(
+  findings: readonly Finding[],
+  own: string,
+  absent: readonly string[],
+): Finding[] {
+  const adviceFor = (causes: readonly string[]): string => {
+    const rows = Object.entries(SERVICE_CAUSES).filter(([cause]) => causes.includes(cause));
+    return [...rows.map(([, { advice }]) => advice), RETURNS].join(' ');
+  };
+  return findings.map((finding) => {
+    const { name } = finding;
+    if (name === 'out_of_service') return { ...finding, advice: adviceFor([own]) };
+    if ((name !== 'members_down' && name !== 'no_quorum') || !absent.some(Boolean)) return finding;
+    const areAllOut = absent.every(Boolean);
+    const usual = CATALOG[name][lacksQuorum(findings) ? 'withoutQuorum' : 'advice'];
+    const state = areAllOut ? 'out of service' : 'unreachable or out of service';
+    const more = areAllOut
+      ? '`kvorum status --cluster` shows its own findings.'
+      : `For the unreachable ones: ${usual}`;
+    return {
+      ...finding,
+      summary: name === 'members_down' ? `Some members are ${state}` : finding.summary,
+      advice: `${adviceFor(absent)} ${more}`,
+    };
+  });
 }
 
 export const isNotice = ({ severity }: Pick<Finding, 'severity'>): boolean => severity === 'notice';

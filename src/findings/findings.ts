@@ -1,9 +1,21 @@
 import type { Logger } from '../base/logger.js';
 import type { SharedSettings } from '../peer/index.js';
-import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
+import type {
+  ListedMember,
+  OtherMember,
+  Position,
+  SeenMember,
+} from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
 import type { CertificateEnd, CertificateEnds } from '../transport/index.js';
-import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
+import {
+  type Finding,
+  type FindingName,
+  type Found,
+  isNotice,
+  listOf,
+  withCauses,
+} from './catalog.js';
 import { ofClocks } from './clocks.js';
 import { FreeSpace } from './free-space.js';
 import { History } from './history.js';
@@ -58,13 +70,7 @@ export interface Report {
   readonly verdict: string;
   readonly findings: Finding[];
   readonly notices: Finding[];
-  readonly members: {
-    id: bigint;
-    name: string;
-    reached: boolean;
-    release: string;
-    uiUrls: string[];
-  }[];
+  readonly members: SeenMember[];
   /** Such as "up to date". */
   readonly backup: string;
   readonly position: Position;
@@ -162,8 +168,14 @@ export class Findings {
       reached: reached.has(id),
       release: this.#releases.of(id),
       uiUrls: [...this.#releases.uiUrlsOf(id)],
+      outOfService: server.raft.outOfServiceCause(id) ?? '',
     }));
-    const listed = listOf(all);
+    const absent = members.filter(({ id, reached }) => !reached && id !== server.memberId);
+    const listed = withCauses(
+      listOf(all),
+      server.raft.service.cause ?? '',
+      absent.map(({ outOfService }) => outOfService),
+    );
     return {
       verdict,
       findings: listed.filter((finding) => !isNotice(finding)),
@@ -177,23 +189,44 @@ export class Findings {
   /**
    * The report for unauthenticated callers. It omits details and names, so it reveals no more than
    * the metrics. Nobody can log in while the member starts, so the client port then also shows what
-   * the member waits for.
+   * the member waits for. Out of service it refuses gRPC, so the client port then shows the members,
+   * and without authentication the details.
    */
   publicReport(isClientPort = false): Report {
     const { findings, notices, members, position, ...rest } = this.report();
+    const { server } = this.#dependencies;
     const isStarting = isClientPort && !this.#isReady;
+    const isOut = isClientPort && server.isOutOfService;
+    // A member that has not been ready may lack the entry that enables authentication.
+    const isOpen = (name: string): boolean =>
+      isOut && !server.auth.isEnabled && (this.#isReady || name.startsWith('disk_'));
+    // `/readyz` shows the cause too.
+    const isPublic = (name: string): boolean =>
+      name === 'out_of_service' || (isStarting && OF_THE_START.has(name)) || isOpen(name);
+    const withoutUrls = (member: ListedMember): ListedMember =>
+      isOut ? member : { ...member, name: '', clientUrls: [] };
     const withoutName = (other: OtherMember): OtherMember => ({ ...other, name: '', peerUrls: [] });
     const withoutDetail = (finding: Finding): Finding =>
-      isStarting && OF_THE_START.has(finding.name) ? finding : { ...finding, detail: '' };
+      isPublic(finding.name) ? finding : { ...finding, detail: '' };
     return {
       ...rest,
       position:
         position.logEnd || isStarting
           ? position
-          : { ...position, peerUrls: [], others: position.others.map(withoutName) },
+          : {
+              ...position,
+              members: position.members.map(withoutUrls),
+              peerUrls: [],
+              others: position.others.map(withoutName),
+            },
       findings: findings.map(withoutDetail),
       notices: notices.map(withoutDetail),
-      members: members.map((member) => ({ ...member, name: '', release: '', uiUrls: [] })),
+      members: members.map((member) => ({
+        ...member,
+        name: isOut ? member.name : '',
+        release: '',
+        uiUrls: [],
+      })),
     };
   }
 

@@ -1,4 +1,5 @@
 import type { KvorumServer } from '../server/index.js';
+import type { Disk } from '../storage/disk.js';
 import { freeBytesIn } from '../storage/free-bytes.js';
 import { anyOf, type Found, sizeText } from './catalog.js';
 
@@ -22,16 +23,24 @@ export class FreeSpace {
 
   async sample(): Promise<void> {
     const { options, backend, disk } = this.#server;
-    const wanted = new Map(options.walDir === '' ? [] : [[options.walDir, RESERVE_BYTES]]);
-    wanted.set(options.dataDir, RESERVE_BYTES + backend.sizeInUseBytes());
-    const full: string[] = [];
-    const low: string[] = [];
-    for (const [directory, wantedBytes] of wanted) {
-      const freeBytes = await freeBytesIn(disk, directory);
-      if (freeBytes >= wantedBytes) continue;
-      const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
-      (freeBytes < FULL_BYTES ? full : low).push(text);
-    }
-    this.#found = { disk_full: anyOf(full), disk_low: anyOf(low) };
+    this.#found = await ofFreeSpace(options, disk, backend.sizeInUseBytes());
   }
+}
+
+export async function ofFreeSpace(
+  { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string },
+  disk: Disk,
+  storeBytes: number,
+): Promise<Found> {
+  const wanted = new Map(walDir === '' ? [] : [[walDir, RESERVE_BYTES]]);
+  wanted.set(dataDir, RESERVE_BYTES + storeBytes);
+  const full: string[] = [];
+  const low: string[] = [];
+  for (const [directory, wantedBytes] of wanted) {
+    const freeBytes = await freeBytesIn(disk, directory);
+    if (freeBytes >= wantedBytes) continue;
+    const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
+    (freeBytes < FULL_BYTES ? full : low).push(text);
+  }
+  return { disk_full: anyOf(full), disk_low: anyOf(low) };
 }

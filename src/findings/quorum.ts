@@ -2,7 +2,7 @@ import type { Timeline } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
 import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import type { GuardedServer } from '../start/index.js';
-import { anyOf, DISK_TROUBLES, type Found } from './catalog.js';
+import { anyOf, type Found, SERVICE_CAUSES } from './catalog.js';
 
 export const CATCHING_UP = 'it catches up with the leader';
 
@@ -35,7 +35,7 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
     return withCause(
       placeOf(member, server.hasHadLeader),
       cause
-        ? `out of service: ${DISK_TROUBLES[cause]}`
+        ? `out of service: ${SERVICE_CAUSES[cause].trouble}`
         : server.peerStatistics.get(member.id)?.lastFailure,
     );
   };
@@ -104,7 +104,8 @@ const withCause = (text: string, cause: string | undefined): string =>
 /**
  * What `kvorum status` needs to choose among the surviving members. Nobody can log in without a
  * quorum, so this needs no authentication. Names, URLs and the end of the Raft log are included
- * only while the quorum may be lost.
+ * only while the quorum may be lost. A member that is out of service lists names and URLs too,
+ * because it refuses the usual call for them.
  */
 export function positionOf(server: GuardedServer, found: Found): Position {
   const { cluster, leaderId } = server;
@@ -114,14 +115,15 @@ export function positionOf(server: GuardedServer, found: Found): Position {
   const mayLackQuorum = isLeaderless || (!server.isLeader && present < cluster.quorumSize());
   const heldBackBy = server.campaignHold.lacked?.memberId;
   const isSurvivor = server.hasHadLeader && mayLackQuorum;
+  const listsMembers = isSurvivor || server.isOutOfService;
   return {
     clusterId: formatId(server.clusterId),
     memberId: formatId(server.memberId),
     leaderId: isLeaderless || (found.no_quorum && !server.isLeader) ? '' : formatId(leaderId),
     members: cluster.members().map(({ id, name, clientUrls, isLearner }) => ({
       id: formatId(id),
-      name: isSurvivor ? name : '',
-      clientUrls: isSurvivor ? [...clientUrls] : [],
+      name: listsMembers ? name : '',
+      clientUrls: listsMembers ? [...clientUrls] : [],
       isLearner,
       hasOtherHistory: server.timelineGuard.others.includes(id),
     })),

@@ -3,7 +3,7 @@ import type { Backup } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
 import { AlarmType, clusterIdOf, type KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
-import { anyOf, DISK_TROUBLES, type Found, LOW_QUOTA_SHARE, lowQuota } from './catalog.js';
+import { anyOf, type Found, LOW_QUOTA_SHARE, lowQuota, SERVICE_CAUSES } from './catalog.js';
 
 const BACKUP_BEHIND_MS = 60_000;
 /** Writes take a few seconds to reach a backup that works. */
@@ -56,7 +56,7 @@ export function ofQuotas(server: KvorumServer): Found {
     store_full:
       !server.isOutOfService &&
       (alarmed(server, AlarmType.noSpace) || server.raft.space.explanation),
-    out_of_service: cause && DISK_TROUBLES[cause],
+    out_of_service: cause && SERVICE_CAUSES[cause].trouble,
     quota_low: lowQuota(quota.usedBytes, quota.limitBytes),
     memory_quota_low: memoryShare > LOW_QUOTA_SHARE && `${Math.round(100 * memoryShare)}%`,
     tenant_quota_low: anyOf(

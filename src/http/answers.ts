@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { posix } from 'node:path';
 import type { Report } from '../findings/index.js';
-import type { Cluster } from '../membership/index.js';
+import { type Cluster, formatId } from '../membership/index.js';
 import { reportedVersion } from '../server/index.js';
 
 /** Sends plain text like Go's http.Error, with the header that stops browsers from guessing its type. */
@@ -50,10 +50,12 @@ export function refuseOtherMethods(
 /** Answers `/findings`, which asks for no user. */
 export function sendFindings(
   response: ServerResponse,
-  { verdict, findings, notices, position }: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,
+  report: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,
 ): void {
+  const { verdict, findings, notices, position } = report;
+  const members = report.members?.map((member) => ({ ...member, id: formatId(member.id) }));
   response.writeHead(200, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' });
-  response.end(`${JSON.stringify({ verdict, findings, notices, position })}\n`);
+  response.end(`${JSON.stringify({ verdict, findings, notices, position, members })}\n`);
 }
 
 /** The body of /version. */

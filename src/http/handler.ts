@@ -191,11 +191,20 @@ export class MemberHttp {
     return (request, response) => this.#answer(this.#routes, request, response);
   }
 
-  /** The position is for `status`. The port for metrics often lacks the TLS of the client port. */
+  /** Handles the web UI's requests for metrics, and for the findings of a member that serves no methods. */
+  get webUiHandler(): RequestListener {
+    const findings: Route = (request, response) =>
+      this.#answerFindings(request, response, this.#server.isOutOfService);
+    const routes = new Map([...this.#routes, ['/findings', findings]]);
+    return (request, response) => this.#answer(routes, request, response);
+  }
+
+  /** Position and members are for `status`. The port for metrics often lacks the TLS of the client port. */
   #answerFindings(request: IncomingMessage, response: ServerResponse, isClient: boolean): void {
     if (refuseOtherMethods(request, response)) return;
-    const { position, ...rest } = this.#findings.publicReport(isClient);
-    sendFindings(response, { ...rest, ...(isClient && { position }) });
+    const { position, members, ...rest } = this.#findings.publicReport(isClient);
+    const isOut = isClient && this.#server.isOutOfService;
+    sendFindings(response, { ...rest, ...(isClient && { position }), ...(isOut && { members }) });
   }
 
   #answer(

@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import { CATALOG, listOf } from '../findings/index.js';
+import { CATALOG, listOf, SERVICE_CAUSES, withCauses } from '../findings/index.js';
 import { OUT_OF_SERVICE, type StartActivity } from '../server/index.js';
 import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
 import { FINDING_METRIC } from './metrics/finding-families.js';
@@ -69,11 +69,16 @@ export function answerWhileStarting(
   }
 }
 
-/** Answers probes while the disk is too full to open the data. */
-export function answerWithoutRoom(request: IncomingMessage, response: ServerResponse): void {
+/** Answers probes while the disk is too full to open the data. `detail` names the directory, if that may be shown. */
+export function answerWithoutRoom(
+  request: IncomingMessage,
+  response: ServerResponse,
+  detail = '',
+): void {
   const [path = '/', ...rest] = (request.url ?? '/').split('?');
   const isSerializable = new URLSearchParams(rest.join('?')).get('serializable') === 'true';
-  const findings = listOf({ out_of_service: 'its disk is full', disk_full: '' });
+  const found = { out_of_service: SERVICE_CAUSES.full.trouble, disk_full: detail };
+  const findings = withCauses(listOf(found), 'full', []);
   request.resume();
   if (refuseOtherMethods(request, response)) return;
   if (/^\/livez(?:\/|$)/.test(path)) sendText(response, 200, 'ok\n');

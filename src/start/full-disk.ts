@@ -22,12 +22,18 @@ export class FullDisk {
   #options: ServerOptions | undefined;
   /** As of the last run in this process. */
   #memberCount: number | undefined;
+  #hadNoAuth = false;
   /** The free space does not show the quota of a user, so only another start can find out whether it allows more. */
   #isQuotaHidden = false;
 
   constructor(dependencies: { readonly disk: Disk; readonly logger: Logger }) {
     this.#disk = dependencies.disk;
     this.#logger = dependencies.logger;
+  }
+
+  /** Whether authentication was off in the last run in this process. Closed data does not say. */
+  get hadNoAuth(): boolean {
+    return this.#hadNoAuth;
   }
 
   /** Opens the member, and notes where its data is and whether it has peers. */
@@ -39,6 +45,7 @@ export class FullDisk {
     const server = await open();
     void server.stopped.then(() => {
       this.#memberCount = server.cluster.memberCount;
+      this.#hadNoAuth = !server.auth.isEnabled;
     });
     return server;
   }
@@ -54,7 +61,7 @@ export class FullDisk {
     const hasRoom = await this.#hasRoom('rewrite');
     if (hasRoom && !causesOf(failure).some(isOverDiskQuota)) return false;
     this.#isQuotaHidden = hasRoom;
-    const fields = { error: errorText(failure) };
+    const fields = { 'data-dir': dataDir, error: errorText(failure) };
     this.#logger.error(`${OUT_OF_SERVICE}: free space or enlarge the volume`, fields);
     return true;
   }

@@ -1,13 +1,16 @@
 /** One of three real disks fills. `server/out-of-service` has the rules, in virtual time. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
-import { appendFileSync, rmSync, statfsSync } from 'node:fs';
+import { appendFileSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
+import { Tab } from '../support/browser.js';
+import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { mountedDirectory } from '../support/tmpfs.js';
 import { until, waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
@@ -34,13 +37,16 @@ async function start(context: TestContext, flags: readonly string[] = []) {
     cluster,
     leader,
     full,
+    directory,
     url,
     ask,
     endpoints: `--endpoints=${cluster.members.map((member) => member.clientAddress)}`,
     leaveFree(freeBytes: number): void {
       const { bavail, bsize } = statfsSync(directory);
       // The member writes meanwhile, so the last bytes are taken by a write.
-      execFileSync('fallocate', ['-l', `${bavail * bsize - (freeBytes || MIB)}`, otherFile]);
+      const takenBytes = statSync(otherFile, { throwIfNoEntry: false })?.size ?? 0;
+      const sizeBytes = takenBytes + bavail * bsize - (freeBytes || MIB);
+      execFileSync('fallocate', ['-l', `${sizeBytes}`, otherFile]);
       if (freeBytes === 0)
         assert.throws(() => appendFileSync(otherFile, Buffer.alloc(8 * MIB)), /ENOSPC/);
     },
@@ -79,6 +85,12 @@ async function start(context: TestContext, flags: readonly string[] = []) {
 
 const kvorum = (...args: string[]) =>
   run(process.execPath, [join(repositoryRoot, 'bin', 'kvorum'), ...args]);
+
+async function status(
+  ...args: string[]
+): Promise<{ code: number; stdout: string; stderr: string }> {
+  return { code: 0, ...(await kvorum('status', ...args).catch((error) => error)) };
+}
 
 for (const transport of ['native', 'grpc-js']) {
   test(`a member without room sends the clients of etcd's library away, over ${transport}`, async (context) => {
@@ -138,6 +150,12 @@ for (const freeMib of [10, 0]) {
     const started = full.start();
     await subject.writeUntilOut();
     await subject.assertIsOut();
+    const { stdout } = await waitUntil('the leader to miss it', async () => {
+      const told = await status('--cluster', `--endpoints=${leader.clientAddress}`);
+      return /members_down at m., m./.test(told.stdout) && told;
+    });
+    assert.match(stdout, /Members: m1 \(leader\), m2, m3 \(out of service\)/);
+    assert.doesNotMatch(stdout, /Start them/);
     subject.giveBack();
     await started;
     await subject.assertReturns();
@@ -164,9 +182,90 @@ for (const ending of ['gets room', 'is stopped']) {
     await subject.writeUntilOut();
     await subject.assertIsOut();
     for (const key of acknowledged) assert.ok(await leader.client.get(key), key);
+    const { stdout } = await status('--cluster', `--endpoints=${subject.url}`);
+    assert.ok(stdout.includes(`The disk is almost full: ${subject.directory}`), stdout);
     if (ending === 'is stopped') return await full.stop();
     subject.giveBack();
     await subject.assertReturns();
     assert.equal(full.life, 'm3#1');
   });
 }
+
+test('status shows the cluster, the cause and what to do, at that member and at the others', async (context) => {
+  const subject = await start(context);
+  if (subject === undefined) return;
+  const { leader, url, directory } = subject;
+  subject.leaveFree(17 * MIB);
+  await subject.writeUntilOut();
+  await waitUntil('the free space', async () => /"disk_full"/.test(await subject.ask('/findings')));
+  const atLeader = await waitUntil('the leader to know', async () => {
+    const told = await status('--check', `--endpoints=${leader.clientAddress}`);
+    return /members_down/.test(told.stdout) && told;
+  });
+  const atFull = await status('--check', `--endpoints=${url}`);
+  assert.deepEqual([atLeader.code, atFull.code], [1, 2]);
+  for (const { stdout } of [atLeader, atFull]) {
+    assert.match(stdout, /Members: m1 \(leader\), m2, m3 \(out of service\)/);
+    assert.match(stdout, /its disk is full\)?\n {2}Free space on the full disk/);
+    assert.doesNotMatch(stdout, /unreachable|Start them/);
+  }
+  assert.match(atFull.stdout, new RegExp(`${directory}/data has [\\d.]+ MB free`));
+  const json = await status('--check', '--cluster', '-w', 'json', `--endpoints=${url}`);
+  const reports = JSON.parse(json.stdout) as { Name: string }[];
+  assert.deepEqual(reports.map(({ Name }) => Name).sort(), ['m1', 'm2', 'm3']);
+});
+
+test('with authentication, it shows the cause but no directory, and leads to the others', async (context) => {
+  const subject = await start(context);
+  if (subject === undefined) return;
+  const { leader, full, url, directory } = subject;
+  const asRoot = (...args: string[]) => kvorum('--user=root:secret', ...args);
+  const atFull = `--endpoints=${url}`;
+  await kvorum(atFull, 'user', 'add', 'root:secret');
+  await kvorum(atFull, 'user', 'grant-role', 'root', 'root');
+  await kvorum(atFull, 'auth', 'enable');
+  subject.leaveFree(17 * MIB);
+  await waitUntil('the member to be out of service', async () => {
+    await asRoot(`--endpoints=${leader.clientAddress}`, 'put', 'load', 'x'.repeat(10_000));
+    return /"out_of_service".*"disk_full"/.test(await subject.ask('/findings'));
+  });
+  const { stdout } = await status('--user=root:secret', '--cluster', atFull);
+  assert.match(stdout, /out of service: its disk is full.*Members: m1 \(leader\), m2, m3/s);
+  assert.ok(!stdout.includes(directory));
+
+  await full.kill();
+  subject.leaveFree(0);
+  const started = full.start();
+  const closed = await waitUntil('the closed data', async () => {
+    const text = await subject.ask('/findings');
+    return /cannot open its data/.test(text) && text;
+  });
+  assert.ok(!closed.includes(directory));
+  assert.match((await status('--cluster', atFull)).stderr, /does not list them: ask another one/);
+  subject.giveBack();
+  await started;
+});
+
+test('its web UI shows the cluster and the directory, and the cause also while the data is closed', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const chromium = requireProgram(context, 'chromium');
+  const page = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  const subject = chromium && (await start(context, [`--listen-ui-urls=${page}`]));
+  if (!chromium || !subject) return;
+  subject.leaveFree(17 * MIB);
+  await subject.writeUntilOut();
+  const tab = await Tab.open(context, chromium);
+  await tab.visit(`${page}/ui`);
+  for (const text of ['Free space on the full disk', 'MB free']) await tab.shows(text);
+  await tab.until(
+    "/^m3.*out of service/s.test(document.querySelector('.members .bad')?.innerText)",
+  );
+
+  await subject.full.kill();
+  subject.leaveFree(0);
+  const started = subject.full.start();
+  for (const text of ['cannot open its data', 'Free space on the full disk']) await tab.shows(text);
+  subject.giveBack();
+  await started;
+});

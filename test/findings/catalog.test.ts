@@ -2,7 +2,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { CATALOG, listOf, withUsableAdvice } from '../../src/findings/catalog.js';
+import {
+  CATALOG,
+  listOf,
+  SERVICE_CAUSES,
+  withCauses,
+  withUsableAdvice,
+} from '../../src/findings/catalog.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
@@ -25,10 +31,10 @@ test('the manual lists each finding, the critical ones in bold', () => {
 });
 
 test('the pages and sections that advice names exist', () => {
-  for (const advice of Object.values(CATALOG).flatMap((kind) => [
-    kind.advice,
-    kind.withoutQuorum,
-  ])) {
+  for (const advice of [
+    ...Object.values(CATALOG).flatMap((kind) => [kind.advice, kind.withoutQuorum]),
+    ...Object.values(SERVICE_CAUSES).map((cause) => cause.advice),
+  ]) {
     for (const [, page = '', section = ''] of advice.matchAll(
       /(docs\/[\w-]+\.md)(?:, "(.*?)")?/g,
     )) {
@@ -76,4 +82,26 @@ test('the advice of an earlier version is replaced, and that of an unknown findi
   });
   const findings = withUsableAdvice(['no_quorum', 'tenant_quota_low', 'constructor'].map(told));
   assert.deepEqual(findings.map(needsQuorum), [false, false, true]);
+});
+
+for (const [cause, { advice }] of Object.entries(SERVICE_CAUSES)) {
+  test(`for the cause "${cause}", that member and the others give the same advice, also without a leader`, () => {
+    const findings = listOf({ no_leader: '', out_of_service: '', members_down: '' });
+    const [, own, others] = withUsableAdvice(withCauses(findings, cause, [cause]));
+    assert.ok(own?.advice.startsWith(advice) && others?.advice.startsWith(advice));
+    assert.equal(others?.summary, 'Some members are out of service');
+    assert.doesNotMatch(others?.advice ?? '', /Start them/);
+  });
+}
+
+test('members that are absent for different causes each get their advice', () => {
+  const [down] = withCauses(listOf({ members_down: '' }), '', ['slow', '', 'full', 'full']);
+  assert.equal(down?.summary, 'Some members are unreachable or out of service');
+  assert.deepEqual(down?.advice.match(/full disk|slow disk,|Start them/g), [
+    'full disk',
+    'slow disk,',
+    'Start them',
+  ]);
+  const unreachable = listOf({ members_down: '' });
+  assert.deepEqual(withCauses(unreachable, '', ['']), unreachable);
 });

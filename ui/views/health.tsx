@@ -160,6 +160,8 @@ function Members({ health, report }: Shown) {
   const seen = ({ ID }: Member) => report?.members?.find(({ id }) => id === ID);
   const isLost = (member: Member): boolean =>
     seen(member) !== undefined && seen(member)?.reached !== true;
+  const absenceOf = (member: Member): string =>
+    seen(member)?.out_of_service ? 'out of service' : 'unreachable';
   return (
     <section aria-labelledby="members">
       <h2 id="members">Members</h2>
@@ -182,7 +184,9 @@ function Members({ health, report }: Shown) {
                   {nameText(member.name ?? '') || 'not started'}
                   {member.ID === status.header.member_id && <small> (this member)</small>}
                 </td>
-                <td data-title="Role">{isLost(member) ? 'unreachable' : roleOf(member, status)}</td>
+                <td data-title="Role">
+                  {isLost(member) ? absenceOf(member) : roleOf(member, status)}
+                </td>
                 <td data-title="Raft lag">
                   {isLost(member) ? '–' : lagText(member, status, log.latest)}
                 </td>

@@ -1,5 +1,6 @@
 /** Matches the answers of endpoints with the cluster's members. A URL may lead to another member than it should. */
-import { anyOf, listOf } from '../../../findings/catalog.js';
+import { anyOf, listOf, SERVICE_CAUSES, withCauses } from '../../../findings/catalog.js';
+import type { SeenMember } from '../../../proto/generated/kvorumpb.js';
 import type { EndpointReport } from '../output/result.js';
 
 export interface NamedMember {
@@ -53,5 +54,29 @@ export function matchMembers(
       name: report.name || members.find((each) => each.id === id)?.name,
       findings: [...report.findings, ...listOf({ not_asked: missed })],
     };
+  });
+}
+
+/** A member that cannot open its data is silent to the others. Only its client port shows that it is out of service. */
+export function withClosedMembers(
+  reports: readonly EndpointReport[],
+  members: readonly NamedMember[],
+): EndpointReport[] {
+  const closed = reports.filter(
+    ({ position, findings }) =>
+      position === undefined &&
+      findings.some(({ detail }) => detail === SERVICE_CAUSES.full.trouble),
+  );
+  const isClosed = ({ id, reached }: SeenMember): boolean => {
+    const urls = members.find((member) => member.id === id.toString(16))?.clientUrls ?? [];
+    return !reached && closed.some(({ endpoint }) => urls.includes(endpoint));
+  };
+  return reports.map((report) => {
+    if (report.status === undefined || !report.members?.some(isClosed)) return report;
+    const seen = report.members.map((one) =>
+      isClosed(one) ? { ...one, outOfService: 'full' } : one,
+    );
+    const absent = seen.flatMap(({ reached, outOfService }) => (reached ? [] : outOfService));
+    return { ...report, members: seen, findings: withCauses(report.findings, '', absent) };
   });
 }

@@ -1,12 +1,19 @@
 /** Asks members for their state, with fallbacks for a cluster that is partly down. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { asError } from '../../../base/errors.js';
+import { escapeInvisible } from '../../../base/invisible.js';
 import { type Finding, listOf, lowQuota, withUsableAdvice } from '../../../findings/catalog.js';
 import {
   Cluster,
   Maintenance,
   type StatusResponse,
 } from '../../../proto/generated/etcdserverpb.js';
-import { Inspect, Position } from '../../../proto/generated/kvorumpb.js';
+import {
+  type FindingsResponse,
+  Inspect,
+  Position,
+  SeenMember,
+} from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Connection } from '../connection.js';
 import { isUnknownMethod } from '../inspect-queries.js';
@@ -15,18 +22,40 @@ import { getText } from '../plain-http.js';
 import type { Session } from '../session.js';
 import { LIST_PROBLEM } from './endpoint.js';
 import { compareClusters } from './status-clusters.js';
-import { matchMembers, memberIdOf, type NamedMember } from './status-members.js';
+import { matchMembers, memberIdOf, type NamedMember, withClosedMembers } from './status-members.js';
 import { recoveryBeside } from './status-recovery.js';
 import { settlementOf } from './status-settlement.js';
 import { rivalsOf, sidesOf } from './status-sides.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
+/** A member that serves has usually answered by then, and is spared the question whether it is out of service. */
+const SERVICE_CHECK_MS = 250;
+const NEVER = new Promise<never>(() => {});
 /** The findings of a member that answers only probes. */
 export const NOT_SERVING = ['starting', 'store_damaged', 'out_of_service'];
 const NO_LOGIN = { user: '', password: '', prompt: '' };
 
-type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'notices' | 'restricted' | 'position'>;
+type Told = Pick<
+  EndpointReport,
+  'verdict' | 'findings' | 'notices' | 'restricted' | 'position' | 'members'
+>;
+
+interface Link {
+  readonly connection: Connection;
+  /** Why the login has failed. */
+  readonly refusal?: CommandError;
+}
+
+interface MemberList {
+  readonly members: readonly NamedMember[];
+  readonly failure?: CommandError | undefined;
+}
+
+interface Answers extends Link {
+  readonly status: StatusResponse | Error;
+  readonly told: FindingsResponse | Error;
+}
 
 export class Survey {
   /** The error that prevented the first member list, login or status. */
@@ -46,16 +75,27 @@ export class Survey {
     const answers = await Promise.all(
       (urls.length > 0 ? urls : given).map((url) => this.#ask(url, members)),
     );
-    const compared = await compareClusters(matchMembers(answers, members), (endpoint) =>
-      this.#confirmedMembers(endpoint),
+    const compared = await compareClusters(
+      withClosedMembers(matchMembers(answers, members), members),
+      (endpoint) => this.#confirmedMembers(endpoint),
     );
     return withSteps(compared, members, isCluster);
   }
 
   /** Empty if no endpoint lists them. */
   async #members(given: string[]): Promise<readonly NamedMember[]> {
+    const ifAllAreOut = Promise.all(given.map((endpoint) => this.#ifOutOfService(endpoint)));
+    const { members, failure } = await Promise.race([
+      this.#listMembers(given),
+      ifAllAreOut.then(listOfAbsent),
+    ]);
+    this.failure ??= failure;
+    return members;
+  }
+
+  async #listMembers(given: string[]): Promise<MemberList> {
     const timeoutMs = this.#session.commandTimeoutMs;
-    const { connection } = await this.#connect(given);
+    const { connection, refusal } = await this.#connect(given);
     try {
       const { members } = await connection
         .unary(
@@ -66,14 +106,24 @@ export class Survey {
         .catch(() =>
           connection.unary(Cluster.methods.memberList, { linearizable: false }, timeoutMs),
         );
-      return members.map((member) => ({ ...member, id: member.id.toString(16) }));
+      const listed = members.map((member) => ({ ...member, id: member.id.toString(16) }));
+      return { members: listed, failure: refusal };
     } catch (error) {
       const members = await this.#membersOfSurvivor(given, connection);
-      if (members !== undefined) return members;
+      if (members !== undefined) return { members, failure: refusal };
       // Each endpoint is asked next, and gets a line with its cause.
-      this.failure ??= new CommandError(EXIT.error, `${LIST_PROBLEM}: ${asError(error).message}`);
-      return [];
+      return { members: [], failure: refusal ?? listFailure(asError(error).message) };
     }
+  }
+
+  /**
+   * Resolves only if the member is out of service. It resets gRPC connections, so calls would try again until their
+   * deadline.
+   */
+  async #ifOutOfService(endpoint: string): Promise<Told> {
+    await delay(SERVICE_CHECK_MS, undefined, { ref: false });
+    const told = await this.#byHttp(endpoint, '').catch(() => NEVER);
+    return told.findings.some(({ name }) => name === 'out_of_service') ? told : NEVER;
   }
 
   /**
@@ -95,7 +145,8 @@ export class Survey {
   }
 
   async #confirmedMembers(endpoint: string): Promise<bigint[] | undefined> {
-    const { connection } = await this.#connect([endpoint]);
+    const { connection, refusal } = await this.#connect([endpoint]);
+    this.failure ??= refusal;
     return await connection
       .unary(Cluster.methods.memberList, { linearizable: true }, this.#session.commandTimeoutMs)
       .then(
@@ -105,13 +156,12 @@ export class Survey {
   }
 
   /** A login needs a quorum. Without it, members still report their findings. */
-  async #connect(endpoints: string[]): Promise<{ connection: Connection; refusal?: Error }> {
+  async #connect(endpoints: string[]): Promise<Link> {
     const session = this.#session;
     try {
       return { connection: await session.connect(endpoints) };
     } catch (error) {
       if (!(error instanceof CommandError) || error.exitCode !== EXIT.badConnection) throw error;
-      this.failure ??= error;
       const tls = await session.tlsSettings();
       return {
         connection: await session.connectTo({ endpoints, tls, ...NO_LOGIN }),
@@ -120,29 +170,42 @@ export class Survey {
     }
   }
 
+  async #call(endpoint: string): Promise<Answers> {
+    const timeoutMs = this.#session.commandTimeoutMs;
+    const link = await this.#connect([endpoint]);
+    const [status, told] = await Promise.all([
+      link.connection.unary(Maintenance.methods.status, {}, timeoutMs).catch(asError),
+      link.connection.unary(Inspect.methods.findings, {}, timeoutMs).catch(asError),
+    ]);
+    return { ...link, status, told };
+  }
+
+  /** The report of an endpoint that gives no status. */
+  #withoutStatus(endpoint: string, told: Told, problem = ''): EndpointReport {
+    const found = told.findings.find(({ name }) => NOT_SERVING.includes(name));
+    const absence =
+      found?.name === 'out_of_service'
+        ? ['it is out of service', escapeInvisible(found.detail)].filter(Boolean).join(': ')
+        : 'it does not serve clients yet';
+    const cause = found === undefined ? problem : absence;
+    this.#session.terminal.writeError(
+      `Failed to get the status of endpoint ${endpoint} (${cause})\n`,
+    );
+    this.failure ??= new CommandError(EXIT.error, '');
+    const report = { endpoint, ...told };
+    return { ...report, name: nameInPosition(report) };
+  }
+
   /** `members` are those that are known already. */
   async #ask(endpoint: string, members: readonly NamedMember[]): Promise<EndpointReport> {
-    const timeoutMs = this.#session.commandTimeoutMs;
-    const { connection, refusal } = await this.#connect([endpoint]);
-    const [status, told] = await Promise.all([
-      connection.unary(Maintenance.methods.status, {}, timeoutMs).catch(asError),
-      connection.unary(Inspect.methods.findings, {}, timeoutMs).catch(asError),
-    ]);
+    const answers = await Promise.race([this.#call(endpoint), this.#ifOutOfService(endpoint)]);
+    if ('verdict' in answers) return this.#withoutStatus(endpoint, answers);
+    const { connection, refusal, status, told } = answers;
+    this.failure ??= refusal;
     if (status instanceof Error) {
       const problem = causeOf(refusal ?? status, connection);
-      const report = {
-        endpoint,
-        ...(told instanceof Error ? await this.#byHttp(endpoint, problem) : told),
-      };
-      const found = report.findings.find(({ name }) => NOT_SERVING.includes(name))?.name;
-      const absence =
-        found === 'out_of_service' ? 'it is out of service' : 'it does not serve clients yet';
-      const cause = found === undefined ? problem : absence;
-      this.#session.terminal.writeError(
-        `Failed to get the status of endpoint ${endpoint} (${cause})\n`,
-      );
-      this.failure ??= new CommandError(EXIT.error, '');
-      return { ...report, name: nameInPosition(report) };
+      const found = told instanceof Error ? await this.#byHttp(endpoint, problem) : told;
+      return this.#withoutStatus(endpoint, found, problem);
     }
     const known = { endpoint, status, witness: await this.#check(endpoint, 'witness') };
     const isSelf = ({ id }: { id: bigint }): boolean => id === status.header?.memberId;
@@ -183,6 +246,18 @@ export class Survey {
     const text = await getText(endpoint, `/readyz/${name}?verbose`, this.#session);
     return /^\[\+\]\w+ \w+: (\P{C}*)/u.exec(text)?.[1];
   }
+}
+
+const listFailure = (reason: string): CommandError =>
+  new CommandError(EXIT.error, `${LIST_PROBLEM}: ${reason}`);
+
+/** The members that endpoints list which are all out of service. */
+function listOfAbsent(answers: readonly Told[]): MemberList {
+  const lists = answers.map(({ position }) => position?.members ?? []);
+  const members = lists.find((list) => list.some(({ clientUrls }) => clientUrls.length > 0));
+  if (members !== undefined) return { members };
+  const reason = 'this member is out of service, and does not list them: ask another one';
+  return { members: [], failure: listFailure(reason) };
 }
 
 /** Adds what to do. `isCluster`: all members were asked. */
@@ -246,11 +321,14 @@ function parseFindings(text: string): Told | undefined {
   const fields = ['name', 'severity', 'summary', 'detail', 'advice'] as const;
   const isWhole = (one: Finding): boolean => fields.every((name) => typeof one[name] === 'string');
   try {
-    const { verdict, findings, notices = [], position } = JSON.parse(text) as Told;
+    const { verdict, findings, notices = [], position, members } = JSON.parse(text) as Told;
     if (typeof verdict !== 'string' || ![...findings, ...notices].every(isWhole)) return undefined;
     // The codec fills in missing fields, and gives the others their types or throws.
     const checked = position && Position.decode(Position.encode(position));
-    return { verdict, findings, notices, restricted: true, position: checked };
+    const seen = members?.map((member) =>
+      SeenMember.decode(SeenMember.encode({ ...member, id: BigInt(`0x${member.id}`) })),
+    );
+    return { verdict, findings, notices, restricted: true, position: checked, members: seen };
   } catch {
     return undefined;
   }

@@ -129,10 +129,12 @@ const labelled = (label: string, texts: readonly { item: string; at: string }[])
   texts.map(({ item, at }) => `${label}${texts.length > 1 ? ` at ${at}` : ''}: ${item}`);
 
 /** The members as one of them sees them; nothing if it gives no names. */
-function membersOf({ members = [], status }: EndpointReport): string[] {
+function membersOf({ members = [], status, position }: EndpointReport): string[] {
   if (members.every(({ name }) => name === '')) return [];
-  const texts = members.map(({ id, name, reached }) => {
-    const state = reached ? (id === status?.leader ? ' (leader)' : '') : ' (not reached)';
+  const texts = members.map(({ id, name, reached, outOfService }) => {
+    const isLeader = status ? id === status.leader : id.toString(16) === position?.leaderId;
+    const absence = outOfService ? ' (out of service)' : ' (not reached)';
+    const state = reached ? (isLeader ? ' (leader)' : '') : absence;
     return `${name || id.toString(16)}${state}`;
   });
   return [texts.sort().join(', ')];
