@@ -1,11 +1,13 @@
 /** One of three real disks fills. `server/out-of-service` has the rules, in virtual time. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { appendFileSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
+import { Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Tab } from '../support/browser.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
@@ -244,6 +246,29 @@ test('with authentication, it shows the cause but no directory, and leads to the
   assert.match((await status('--cluster', atFull)).stderr, /does not list them: ask another one/);
   subject.giveBack();
   await started;
+});
+
+test('a client that knows only that member loses its lease, and one that knows all keeps it', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const subject = await start(context);
+  if (subject === undefined) return;
+  const { leader, url } = subject;
+  const keepAlive = async (id: bigint, endpoints: string): Promise<void> => {
+    await leader.client.call(Lease.methods.leaseGrant, { id, ttl: 10 });
+    const args = [endpoints, 'lease', 'keep-alive', `${id}`];
+    const child = spawn(process.execPath, [join(repositoryRoot, 'bin', 'kvorum'), ...args]);
+    context.after(() => child.kill());
+    await once(child.stdout, 'data');
+  };
+  const leases = async (): Promise<bigint[]> =>
+    (await leader.client.call(Lease.methods.leaseLeases, {})).leases.map(({ id }) => id);
+  await keepAlive(1n, `--endpoints=${url},${leader.clientAddress}`);
+  await keepAlive(2n, `--endpoints=${url}`);
+  subject.leaveFree(17 * MIB);
+  await subject.writeUntilOut();
+  await waitUntil('the lease to expire', async () => !(await leases()).includes(2n));
+  assert.deepEqual(await leases(), [1n]);
 });
 
 test('its web UI shows the cluster and the directory, and the cause also while the data is closed', {
