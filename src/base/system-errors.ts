@@ -25,8 +25,8 @@ const REASONS: Readonly<Record<string, string>> = {
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
 const NO_WORKING_DIRECTORY = 'the working directory has been removed: change to another one';
 
-/** Node.js knows neither a code nor a text for `EDQUOT`. */
-export const QUOTA_ERRNO = -constants.errno.EDQUOT;
+/** Node.js knows neither a code nor a text for `EDQUOT`. Windows lacks it, and never reports Linux's number. */
+export const QUOTA_ERRNO = -(constants.errno.EDQUOT ?? 122);
 const UNNAMED_QUOTA = `Unknown system error ${QUOTA_ERRNO}: Unknown system error ${QUOTA_ERRNO}`;
 const NAMED_QUOTA = 'EDQUOT: disk quota exceeded';
 

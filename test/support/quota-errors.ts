@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 
-const errno = -constants.errno.EDQUOT;
+const errno = -(constants.errno.EDQUOT ?? 122);
 const UNKNOWN = `Unknown system error ${errno}`;
 
 /** A write beyond a quota: from most calls of Node 20 to 26, from `writeSync`, and once libuv knows the code. */
