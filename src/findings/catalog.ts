@@ -17,7 +17,7 @@ export const SERVICE_CAUSES = {
     advice: 'Check the slow disk, and what else keeps it busy: docs/operations.md, "A slow disk".',
   },
   link: {
-    trouble: 'its link to the leader passes no entries',
+    trouble: 'it gets no entries from its leader',
     advice: 'Check the MTU and the firewall between the members: docs/operations.md, "A bad link".',
   },
 };
@@ -73,6 +73,10 @@ export const CATALOG = {
   no_leader: critical(
     'This member knows no leader',
     'An election takes seconds. If this lasts, check that most members run, and see `kvorum status --cluster` and their logs.',
+  ),
+  no_commits: critical(
+    'The cluster has a leader, but commits nothing',
+    'No quorum stores its entries. Check the findings about links and disks with `kvorum status --cluster`.',
   ),
   data_corrupt: critical(
     "The members' data differ, and writes are refused (alarm CORRUPT)",
@@ -138,6 +142,10 @@ export const CATALOG = {
     'Some members are unreachable',
     'Start them, or fix the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
     'Start them, or fix the network.',
+  ),
+  link_broken: warning(
+    'A link between two running members does not work',
+    'Check the MTU and the firewall between them: docs/operations.md, "A bad link".',
   ),
   member_behind: warning(
     'A member lacks writes that are older than 30 seconds',

@@ -19,6 +19,7 @@ import {
 import { ofClocks } from './clocks.js';
 import { FreeSpace } from './free-space.js';
 import { History } from './history.js';
+import { Links } from './links.js';
 import { OwnAddress } from './own-address.js';
 import { CATCHING_UP, inServiceFor, judgeQuorum, positionOf } from './quorum.js';
 import { Releases } from './releases.js';
@@ -111,6 +112,7 @@ export class Findings {
     this.#samplers = [
       new Trends(server),
       new FreeSpace(server),
+      new Links(server),
       new OwnAddress(server),
       new History(server),
       this.#releases,

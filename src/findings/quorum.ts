@@ -1,6 +1,7 @@
 import type { Timeline } from '../base/timeline.js';
 import { formatId, type Member } from '../membership/index.js';
 import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
+import { requestTimeoutMs } from '../server/options.js';
 import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found, SERVICE_CAUSES } from './catalog.js';
 
@@ -59,6 +60,10 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
     [server.hasHadLeader ? 'no_quorum' : 'waiting_for_members']: lacksQuorum && absent,
     no_leader:
       !lacksQuorum && !(server.hasRecentLeader && !hasLostLeader(server)) && heldBackText(server),
+    no_commits:
+      !lacksQuorum &&
+      commitsNothing(server) &&
+      `for ${Math.round(server.raft.health.uncommittedMs / 1000)} s`,
     members_down: !lacksQuorum && absent,
     witness_alone: witness?.state === 'alone' && '',
     witness_behind: inState('behind'),
@@ -72,6 +77,9 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
     : outlookOf(server, spare - Number(acknowledgesNothing), voters.length - present);
   return { verdict: `${count}; ${outlook}`, found };
 }
+
+const commitsNothing = ({ raft, options }: GuardedServer): boolean =>
+  raft.health.uncommittedMs >= requestTimeoutMs(options);
 
 /** If the Raft log has no members yet, the member knows them only from its flags. */
 function judgeNewMember(server: GuardedServer): { verdict: string; found: Found } {
@@ -179,6 +187,7 @@ function outlookOf(server: GuardedServer, spare: number, lost: number): string {
   if (server.isOutOfService) return 'this one is out of service';
   if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
   if (server.isStalled) return 'the disk hangs, so writes wait here';
+  if (commitsNothing(server)) return 'nothing is committed, so writes fail';
   if (server.alarms.areRaised || server.refusesPuts) return 'an alarm stops writes';
   if (lost === 0 && server.metrics.logHungMs === 0 && server.witness?.status.state === 'ready') {
     return 'with the witness, writes survive one loss';

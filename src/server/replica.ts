@@ -33,7 +33,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { SERVICE_CAUSES, type ServiceCause, ServiceState } from './service-state.js';
+import { causeNamed, type ServiceCause, ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DiskRoom } from './space/disk-room.js';
 import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
@@ -309,7 +309,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   outOfServiceCause(id: bigint): ServiceCause | undefined {
     if (id === this.#data.log.memberId) return this.service.cause;
     const told = this.health.of(id)?.outOfServiceCause;
-    if (told) return SERVICE_CAUSES.find((cause) => cause === told) ?? 'slow';
+    if (told) return causeNamed(told);
     const report = this.#peerRooms.all.find((other) => other.id === id && other.isOutOfService);
     return report && (report.isSlow ? 'slow' : 'full');
   }

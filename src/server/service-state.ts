@@ -16,12 +16,16 @@ const CAUSES = {
     advice: 'check the disk',
   },
   link: {
-    reason: 'this member is out of service, because its link to the leader passes no entries',
+    reason: 'this member is out of service, because it gets no entries from its leader',
     advice: 'check the firewall and the MTU between them',
   },
 };
 export type ServiceCause = keyof typeof CAUSES;
-export const SERVICE_CAUSES = Object.keys(CAUSES) as ServiceCause[];
+const IN_ORDER = Object.keys(CAUSES) as ServiceCause[];
+
+/** A later version may report a cause that this one does not know. */
+export const causeNamed = (name: string): ServiceCause =>
+  IN_ORDER.find((cause) => cause === name) ?? 'slow';
 
 /** A member that is `unwell` neither leaves nor returns. */
 export type Fitness = 'cannot follow' | 'unwell' | 'follows';
@@ -59,7 +63,7 @@ export class ServiceState {
 
   /** Undefined while the member serves. */
   get cause(): ServiceCause | undefined {
-    const causes = SERVICE_CAUSES.filter((cause) => this.#causes.has(cause));
+    const causes = IN_ORDER.filter((cause) => this.#causes.has(cause));
     return causes.find((cause) => this.#fitness.get(cause) !== 'follows') ?? causes[0];
   }
 

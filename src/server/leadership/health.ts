@@ -70,10 +70,12 @@ export class Health {
   readonly #dependencies: HealthDependencies;
   readonly #links: LinkTests;
   readonly #applying = new Wait();
+  #commits = { index: 0, stalledTicks: 0 };
   readonly #followers = new Map<NodeId, Follower>();
   /** The members whose next heartbeat or response gets a report. */
   readonly #due = new Set<NodeId>();
   #term = 0;
+  #termTicks = 0;
   /** The leader's last one in this term. Undefined under an etcd or a kvorum up to 0.5.0. */
   #report: HealthReport | undefined;
   #encodedReport: Uint8Array = Buffer.alloc(0);
@@ -136,6 +138,11 @@ export class Health {
     return isUnheard || (this.#isStarved && committedIndex < knownCommitIndex);
   }
 
+  /** For how long the leader has had entries, and has committed none. */
+  get uncommittedMs(): number {
+    return this.#commits.stalledTicks * this.#options.tickMs;
+  }
+
   /** Makes this member test its WAL and its links for the next moments; a leader asks all others too. */
   test(): void {
     this.#testingTicks = this.#options.electionTicks;
@@ -155,6 +162,8 @@ export class Health {
     const { node } = driver;
     this.#noteTerm();
     this.#applying.tick(backend.consistentIndex, node.knownCommitIndex);
+    this.#noteCommits();
+    this.#termTicks++;
     this.#testingTicks--;
     this.#walTestingTicks--;
     this.#runTests();
@@ -193,9 +202,17 @@ export class Health {
   #noteTerm(term = this.#dependencies.driver.node.term): void {
     if (term <= this.#term) return;
     this.#term = term;
+    this.#termTicks = 0;
     this.#report = undefined;
     this.#followers.clear();
     this.#due.clear();
+  }
+
+  #noteCommits(): void {
+    const { leader, lastIndex, knownCommitIndex: index } = this.#dependencies.driver.node;
+    const hasMore = this.#hasLeader && index < (this.#told(leader)?.logIndex ?? lastIndex);
+    const isStalled = hasMore && index === this.#commits.index;
+    this.#commits = { index, stalledTicks: isStalled ? this.#commits.stalledTicks + 1 : 0 };
   }
 
   #lead(): void {
@@ -206,6 +223,12 @@ export class Health {
     const members = all.map((member) =>
       member.id === this.#options.memberId ? this.#own() : this.#tickFollower(member),
     );
+    for (const member of members) {
+      const { id, intake, isHeard } = member;
+      const runs = isHeard || members.some(({ connected }) => connected.includes(id));
+      const hasFailed = this.#links.hasFailed(id) || !this.#isConnected(id);
+      member.isLinkBroken = intake === Intake.NONE && runs && hasFailed;
+    }
     const quorumSize = driver.node.leadsAlone ? 1 : cluster.quorumSize();
     this.#report = { members, quorumSize, asksForTests: this.#testingTicks > 0 };
     this.#due.clear();
@@ -262,15 +285,17 @@ export class Health {
     if (priority > this.#options.priority) this.#ledMs = -Infinity;
   }
 
-  /** A link to the leader needs no test while entries arrive over it. A full disk keeps its reserve for a vote. */
+  /** A link to the leader needs a test exactly while no entries arrive over it. A full disk keeps its reserve for a vote. */
   #runTests(): void {
     const { cluster, driver, disk, space } = this.#dependencies;
     const { isLeader, leader } = driver.node;
+    // A new leader has heard nobody yet.
+    const isMissed = (id: NodeId): boolean =>
+      this.#termTicks > this.#patienceTicks && this.#told(id)?.intake === Intake.NONE;
     const isInDoubt = (id: NodeId): boolean =>
-      isLeader ? this.#told(id)?.intake === Intake.NONE : id !== leader;
+      isLeader ? isMissed(id) : id !== leader && this.#testingTicks > 0;
     if (this.#walTestingTicks > 0 && space.roomState !== 'full') disk.testWal();
-    const members = this.#testingTicks > 0 ? cluster.members() : [];
-    this.#links.run(members.filter(({ id }) => this.#isConnected(id) && isInDoubt(id)));
+    this.#links.run(cluster.members().filter(({ id }) => isInDoubt(id) && this.#isConnected(id)));
   }
 
   #own(): MemberHealth {
@@ -281,6 +306,7 @@ export class Health {
     return {
       id: memberId,
       isLearner: false,
+      isLinkBroken: false,
       isHeard: true,
       isReported: true,
       mayLead: driver.mayCampaign && !disk.health.diskHangs && service.cause === undefined,

@@ -50,6 +50,11 @@ export class LinkTests {
     test.isRunning = false;
   }
 
+  hasFailed(id: bigint): boolean {
+    const test = this.#tests.get(id);
+    return test !== undefined && test.endedMs > -Infinity && test.answer === undefined;
+  }
+
   get results(): { reached: bigint[]; storing: bigint[] } {
     const passed = [...this.#tests].filter(
       ([, test]) => test.answer !== undefined && this.#ageOf(test) < VALID_INTERVALS,

@@ -1,0 +1,118 @@
+/** What operators see of a bad link, and when a member that has left for it returns, in virtual time. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { silentLogger } from '../../../src/base/logger.js';
+import { Findings } from '../../../src/findings/index.js';
+import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import type { SimMachine } from '../../sim/member.js';
+import { key, serverOf, start } from '../sick-scene.js';
+
+const LARGE_BYTES = 4000;
+const OF_LINKS = ['link_broken', 'no_commits', 'out_of_service'];
+
+async function startWatched() {
+  const scene = await start();
+  const { cluster } = scene;
+  const all = new Map(
+    cluster.machines.map((machine) => {
+      const findings = new Findings({ server: serverOf(machine), logger: silentLogger });
+      findings.start();
+      return [machine, findings];
+    }),
+  );
+  const reportOf = (machine: SimMachine) => all.get(machine)?.report() ?? assert.fail();
+  return {
+    ...scene,
+    reportOf,
+    findingsOf: (machine: SimMachine) =>
+      reportOf(machine).findings.flatMap(({ name, detail }) =>
+        OF_LINKS.includes(name) ? `${name}: ${detail}` : [],
+      ),
+    wrongMtu(one: SimMachine, ...others: SimMachine[]): void {
+      for (const { name } of others) {
+        cluster.network.loseLarge(one.name, name);
+        cluster.network.loseLarge(name, one.name);
+      }
+    },
+  };
+}
+
+test('all members name the link of one that gets no entries, and why that is out of service', async () => {
+  const { cluster, leader, follower, third, load, wrongMtu, findingsOf, reportOf } =
+    await startWatched();
+  wrongMtu(follower, leader, third);
+  await load(20_000, () => [third], LARGE_BYTES);
+  const link = `link_broken: between ${leader.name} and ${follower.name}, only small messages pass`;
+  assert.deepEqual([leader, third, follower].map(findingsOf), [
+    [link],
+    [link],
+    ['out_of_service: it gets no entries from its leader', link],
+  ]);
+  for (const machine of [leader, third])
+    assert.match(JSON.stringify(reportOf(machine).findings), /out of service: it gets no entries/);
+  cluster.network.healAll();
+  await cluster.run(12_000);
+  assert.deepEqual(cluster.machines.flatMap(findingsOf), []);
+});
+
+test('both ends of a cut link name it, also after the leadership has moved', async () => {
+  const { cluster, leader, follower, third, findingsOf } = await startWatched();
+  cluster.network.cutSilently(leader.name, follower.name);
+  await cluster.run(20_000);
+  assert.ok(serverOf(third).isLeader);
+  assert.deepEqual([leader, follower].flatMap(findingsOf), [
+    `link_broken: ${leader.name} cannot connect to ${follower.name}`,
+    `link_broken: ${follower.name} cannot connect to ${leader.name}`,
+  ]);
+});
+
+test('a member that has stopped, or whose disk hangs, has no broken link', async () => {
+  const { leader, follower, third, load, findingsOf } = await startWatched();
+  follower.disk.hang();
+  await load(12_000, () => [leader]);
+  assert.deepEqual([leader, follower].flatMap(findingsOf), []);
+  follower.disk.heal();
+  third.kill();
+  await load(12_000, () => [leader]);
+  assert.deepEqual([leader, follower].flatMap(findingsOf), []);
+});
+
+test('all members report a cluster that commits nothing', async () => {
+  const { cluster, leader, follower, third, load, wrongMtu, findingsOf, reportOf } =
+    await startWatched();
+  wrongMtu(leader, follower, third);
+  wrongMtu(follower, third);
+  await load(15_000, () => [leader], LARGE_BYTES);
+  for (const machine of cluster.machines) {
+    assert.match(findingsOf(machine).join(), /^no_commits: for \d+ s,link_broken: between/);
+    assert.equal(reportOf(machine).verdict, '3 of 3 members; nothing is committed, so writes fail');
+  }
+  cluster.network.healAll();
+  await cluster.run(12_000);
+  assert.deepEqual(cluster.machines.flatMap(findingsOf), []);
+});
+
+test('a member that is out of service returns when the others are gone', async () => {
+  const { cluster, leader, follower, third, at, load, wrongMtu } = await startWatched();
+  await load(20, () => [leader]);
+  wrongMtu(follower, leader, third);
+  await load(10_000, () => [third], LARGE_BYTES);
+  for (const machine of [leader, third]) machine.kill();
+  await cluster.run(6000);
+  assert.ok(serverOf(follower).isOutOfService);
+  await cluster.run(3000);
+  assert.ok(!serverOf(follower).isOutOfService);
+  const range = at(follower).call(KV.methods.range, { key, serializable: true });
+  assert.equal((await cluster.settle(range)).count, 1);
+});
+
+test('a leader that stops passes over a member whose idle disk hangs', async () => {
+  for (const role of ['follower', 'third'] as const) {
+    const { cluster, leader, [role]: hung } = await start();
+    hung.disk.hang();
+    await cluster.settle(serverOf(leader).leadership.transferOnStop());
+    const leaders = cluster.machines.filter(({ server }) => server?.isLeader);
+    assert.ok(leaders.length === 1 && !leaders.includes(leader) && !leaders.includes(hung));
+    assert.ok(!cluster.log.some((line) => line.includes('transfer failed')));
+  }
+});
