@@ -12,6 +12,7 @@ import {
   type Snapshot,
   type SoftState,
 } from '../raft/index.js';
+import { Admission } from './admission.js';
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
 import { Backlog } from './backlog.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './errors.js';
@@ -23,7 +24,6 @@ import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { PeerLink } from './peer-link.js';
 import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
-import { Admission } from './replication/admission.js';
 import type { DiskLog } from './replication/disk-log.js';
 import { DiskMonitor } from './replication/disk-monitor.js';
 import { HeartbeatMonitor } from './replication/heartbeat-monitor.js';
@@ -119,8 +119,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     owner: ReplicaOwner,
   ) {
     const { clock, scope, logger, random } = dependencies;
-    const { log, state, metrics } = data;
-    const { backend, cluster, store } = state;
+    const { log, state } = data;
+    const { backend } = state;
     const { memberId, wal, storage } = log;
     const { tickMs, electionTicks } = options;
     const electionTimeoutMs = electionTicks * tickMs;
@@ -140,69 +140,50 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     backend.follow(driver.durable);
     this.ids = ids;
     this.driver = driver;
-    this.#snapshots = new MemberSnapshots(options, data, {
-      clock,
-      scope,
-      logger,
-      driver,
-      node,
-      room,
-      owner: this,
-    });
+    const snapshotParts = { clock, scope, logger, driver, node, room, owner: this };
+    const snapshots = new MemberSnapshots(options, data, snapshotParts);
+    this.#snapshots = snapshots;
     this.#leaderLoss = new LeaderLoss(
       { heartbeatIntervalMs: tickMs },
       { clock: scope, random, logger: this.#logger, driver },
     );
-    this.peers = this.#createPeerLink();
-    this.timeouts = new RequestTimeouts(
-      { memberId, electionTimeoutMs },
-      { clock, cluster, peers: this.peers },
-    );
-    const { peers, logHolds: holds } = this;
-    const parts = {
-      ...dependencies,
-      ...data,
-      ...state,
-      ...log,
-      logger: this.#logger,
-      driver,
-      node,
-    };
-    this.reads = new LinearizableReads(
-      { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
-      { scope, ids, driver, backend, store, metrics },
-    );
-    const service = new ServiceState({ logger: this.#logger, reads: this.reads });
-    const others = new PeerRooms({ ...parts, peers, holds, room });
-    const snapshots = this.#snapshots;
-    this.service = service;
-    this.#peerRooms = others;
-    const space = new SpaceMonitor(options.maxWals, {
-      ...parts,
-      room,
-      others,
-      snapshots,
-      service,
-      owner: this,
-    });
-    const admission = new Admission(MAX_WAITING_BYTES, { ...parts, room, space });
-    this.space = space;
-    this.#admission = admission;
-    this.proposals = this.#createProposals(admission);
+    const peers = this.#createPeerLink();
     const timeoutMs = requestTimeoutMs(options);
     const timing = { memberId, tickMs, electionTicks, timeoutMs, priority: options.leaderPriority };
+    // Each part declares which of these it needs.
+    const own = { logger: this.#logger, ids, driver, node, room, peers, snapshots };
+    const parts = { ...dependencies, ...data, ...state, ...log, ...own };
+    const timeouts = new RequestTimeouts({ memberId, electionTimeoutMs }, parts);
+    const reads = new LinearizableReads({ timeoutMs, maxWaiting: MAX_WAITING_READS }, parts);
+    const service = new ServiceState({ logger: this.#logger, reads });
+    const others = new PeerRooms({ ...parts, holds: snapshots.holds });
+    const space = new SpaceMonitor(options.maxWals, { ...parts, others, service, owner: this });
+    const admission = new Admission(MAX_WAITING_BYTES, { ...parts, space });
     const disk = new DiskMonitor(timing, parts);
-    const health = new Health(timing, { ...parts, peers, disk, space, service, others });
-    this.#diskMonitor = disk;
+    const health = new Health(timing, { ...parts, disk, space, service, others });
+    this.peers = peers;
+    this.timeouts = timeouts;
+    this.reads = reads;
+    this.service = service;
+    this.space = space;
     this.health = health;
-    this.backlog = new Backlog(timing, { backend, disk, health, service, driver });
-    this.leadership = new Leadership(timing, { ...parts, health, room });
-    this.#heartbeatMonitor = new HeartbeatMonitor(
-      { tickMs },
-      { clock: scope, logger: this.#logger, driver, cluster, metrics },
+    this.#peerRooms = others;
+    this.#admission = admission;
+    this.#diskMonitor = disk;
+    this.proposals = new Proposals(
+      {
+        ...options,
+        timeoutMs,
+        maxWaiting: MAX_WAITING_REQUESTS,
+        maxWaitingBytes: MAX_WAITING_BYTES,
+      },
+      { ...parts, timeouts, admission },
     );
+    this.backlog = new Backlog(timing, { backend, disk, health, service, driver });
+    this.leadership = new Leadership(timing, { ...parts, health });
+    this.#heartbeatMonitor = new HeartbeatMonitor(timing, { ...parts, clock: scope });
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
-    driver.attach({ applier: this.#applyLoop, peers, reads: this.reads, owner: this, admission });
+    driver.attach({ applier: this.#applyLoop, peers, reads, owner: this, admission });
   }
 
   #createPeerLink(): PeerLink {
@@ -237,32 +218,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         queries,
         roomOf: (id) =>
           this.#peerRooms.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
-      },
-    );
-  }
-
-  #createProposals(admission: Admission): Proposals {
-    const { ids, driver, timeouts } = this;
-    const { state, metrics } = this.#data;
-    const { maxRequestBytes, prefersLeaseEnds } = this.#options;
-    const limits = { maxWaiting: MAX_WAITING_REQUESTS, maxWaitingBytes: MAX_WAITING_BYTES };
-    return new Proposals(
-      {
-        maxRequestBytes,
-        timeoutMs: requestTimeoutMs(this.#options),
-        ...limits,
-        prefersLeaseEnds,
-        batchesInFlight: this.#options.batchesInFlight,
-      },
-      {
-        ids,
-        scope: this.#dependencies.scope,
-        driver,
-        node: driver.node,
-        backend: state.backend,
-        timeouts,
-        admission,
-        metrics,
       },
     );
   }

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
-import { EtcdError } from '../../base/errors.js';
+import type { Clock } from '../base/clock.js';
+import { EtcdError } from '../base/errors.js';
 import {
   createMessage,
   DEFAULT_MESSAGE_SIZE_BYTES,
@@ -8,14 +8,14 @@ import {
   MessageType,
   ProposalDroppedError,
   type RaftView,
-} from '../../raft/index.js';
-import { ENTRY_OVERHEAD_BYTES } from '../../storage/wal/index.js';
-import type { MemberMetrics } from '../metrics.js';
-import type { DiskRoom } from '../space/disk-room.js';
-import type { Cost } from '../space/entry-cost.js';
-import { type Alarms, AlarmType } from '../state/alarms.js';
-import { MAX_BATCH_BYTES, type PendingWrite } from './proposals.js';
-import type { RaftDriver } from './raft-driver.js';
+} from '../raft/index.js';
+import { ENTRY_OVERHEAD_BYTES } from '../storage/wal/index.js';
+import type { MemberMetrics } from './metrics.js';
+import { MAX_BATCH_BYTES, type PendingWrite } from './replication/proposals.js';
+import type { RaftDriver } from './replication/raft-driver.js';
+import type { DiskRoom } from './space/disk-room.js';
+import type { Cost } from './space/entry-cost.js';
+import { type Alarms, AlarmType } from './state/alarms.js';
 
 /** Members that forward a write give up after 7 s or more. It must not enter the log after that. */
 export const MAX_FORWARDED_WAIT_MS = 5000;

@@ -6,12 +6,12 @@ import {
   type Message,
   MessageType,
   ProposalDroppedError,
-} from '../../../src/raft/index.js';
-import { MemberMetrics } from '../../../src/server/metrics.js';
-import { Admission, MAX_FORWARDED_WAIT_MS } from '../../../src/server/replication/admission.js';
-import { FIRST_DECISION } from '../../../src/server/space/space-state.js';
-import { ENTRY_OVERHEAD_BYTES } from '../../../src/storage/wal/index.js';
-import { ManualClock } from '../../support/manual-clock.js';
+} from '../../src/raft/index.js';
+import { Admission, MAX_FORWARDED_WAIT_MS } from '../../src/server/admission.js';
+import { MemberMetrics } from '../../src/server/metrics.js';
+import { FIRST_DECISION } from '../../src/server/space/space-state.js';
+import { ENTRY_OVERHEAD_BYTES } from '../../src/storage/wal/index.js';
+import { ManualClock } from '../support/manual-clock.js';
 
 const MIB = 2 ** 20;
 const MAX_BYTES = 4 * MIB;
