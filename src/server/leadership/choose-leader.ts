@@ -28,7 +28,7 @@ export type Reason = 'must go' | 'disk' | 'commits nothing' | 'space' | 'link' |
 export interface Choice {
   readonly id: bigint;
   readonly reason: Reason;
-  /** The successor cannot get the end of the leader's log, and is elected without it. */
+  /** The successor may never get the end of the leader's log, and is elected without it. */
   readonly isForced: boolean;
 }
 
@@ -38,7 +38,9 @@ export function chooseLeader(situation: Situation): Choice | undefined {
   if (leader === undefined) return undefined;
   const prospects = new Prospects(situation, leader);
   const choices = situation.members.flatMap((member) => {
-    const isForced = member.intake !== Intake.CURRENT && !prospects.commits(leader);
+    // Its memory may fill with entries that are never committed.
+    const mayLack = member.intake !== Intake.CURRENT || leader.wal === WalSpeed.TOO_SLOW;
+    const isForced = mayLack && !prospects.commits(leader);
     const reason = prospects.isElectable(member, isForced) && prospects.advantageOf(member);
     return reason ? { id: member.id, reason, isForced, rank: prospects.rankOf(member) } : [];
   });

@@ -65,7 +65,7 @@ describe('a leader whose disk hangs', () => {
   it('hands over if the others commit without it', () => {
     assert.equal(choose([HANGS, {}, { logIndex: 11 }]), '3: disk');
     assert.equal(choose([HANGS, OF_ETCD, OF_ETCD]), '2: disk');
-    assert.equal(choose([HANGS, {}], { hasStandIn: true }), '2: disk');
+    assert.equal(choose([HANGS, {}], { hasStandIn: true }), '2: disk, forced');
   });
 
   it('stays if they cannot', () => {
@@ -79,7 +79,7 @@ describe('a leader whose disk hangs', () => {
   });
 
   it('gives way to a member that waits for this disk, if that could store entries', () => {
-    assert.equal(choose([HANGS, {}, STARVED]), '2: disk');
+    assert.equal(choose([HANGS, {}, STARVED]), '2: disk, forced');
     assert.equal(choose([HANGS, { intake: Intake.LAGGING }, STARVED]), '2: disk, forced');
     assert.equal(choose([HANGS, {}, { ...STARVED, room: 0 }]), 'stays');
     assert.equal(choose([HANGS, {}, { ...STARVED, wal: WalSpeed.UNTESTED }]), 'stays');
