@@ -16,7 +16,16 @@ import { waitUntil } from '../support/wait.js';
 
 const ALIASES = needsLinux('paths through /proc/self/fd');
 const GONE = { code: 'ENOENT' };
-const openDescriptors = (): number => fs.readdirSync('/proc/self/fd').length;
+/** Without modules: the test runner still loads its reporter while the first test runs. */
+const openDescriptors = (): number =>
+  fs.readdirSync('/proc/self/fd').filter((name) => {
+    try {
+      return !/\.m?js$/.test(fs.readlinkSync(`/proc/self/fd/${name}`));
+    } catch {
+      // It has been closed since it was listed, like that of the listing itself.
+      return false;
+    }
+  }).length;
 const segment = (number: number): string => `wal/000000000000000${number}-0000000000000000.wal`;
 const FILES = [
   segment(0),
