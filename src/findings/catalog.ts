@@ -314,6 +314,14 @@ export function withCauses(
   });
 }
 
+/** Whether this report is from a member whose disk is too full to open its data. One with open data has a position. */
+export const hasClosedData = (report: {
+  readonly findings: readonly Finding[];
+  readonly position?: unknown;
+}): boolean =>
+  report.position === undefined &&
+  report.findings.some(({ detail }) => detail === SERVICE_CAUSES.full.trouble);
+
 export const isNotice = ({ severity }: Pick<Finding, 'severity'>): boolean => severity === 'notice';
 
 /** A URL may have a password before its host, or a signature in its query. */

@@ -17,11 +17,12 @@ import {
   withCauses,
 } from './catalog.js';
 import { ofClocks } from './clocks.js';
+import { ClosedMembers } from './closed-members.js';
 import { FreeSpace } from './free-space.js';
 import { History } from './history.js';
 import { Links } from './links.js';
 import { OwnAddress } from './own-address.js';
-import { CATCHING_UP, inServiceFor, judgeQuorum, positionOf } from './quorum.js';
+import { CATCHING_UP, inServiceFor, judgeQuorum, positionOf, serviceCauseOf } from './quorum.js';
 import { Releases } from './releases.js';
 import {
   type BackupState,
@@ -100,6 +101,7 @@ export class Findings {
   readonly #dependencies: FindingsDependencies;
   readonly #openedMs: number;
   readonly #releases: Releases;
+  readonly #closed: ClosedMembers;
   readonly #samplers: readonly Sampler[];
   #isReady = false;
   #logged: readonly string[] = [];
@@ -109,6 +111,7 @@ export class Findings {
     this.#dependencies = dependencies;
     this.#openedMs = server.scope.nowMs();
     this.#releases = new Releases(server, uiUrls);
+    this.#closed = new ClosedMembers(server);
     this.#samplers = [
       new Trends(server),
       new FreeSpace(server),
@@ -116,6 +119,7 @@ export class Findings {
       new OwnAddress(server),
       new History(server),
       this.#releases,
+      this.#closed,
       ...(settings ? [new Settings(server, settings)] : []),
       ...(installation ? [installation] : []),
     ];
@@ -147,7 +151,7 @@ export class Findings {
   /** The full report, for users with the role root. */
   report(): Report {
     const { server, backup, exposure } = this.#dependencies;
-    const { verdict, found } = judgeQuorum(server);
+    const { verdict, found } = judgeQuorum(server, this.#closed);
     const all = {
       ...found,
       ...ofQuotas(server),
@@ -170,7 +174,7 @@ export class Findings {
       reached: reached.has(id),
       release: this.#releases.of(id),
       uiUrls: [...this.#releases.uiUrlsOf(id)],
-      outOfService: server.raft.outOfServiceCause(id) ?? '',
+      outOfService: serviceCauseOf(id, server, this.#closed) ?? '',
     }));
     const absent = members.filter(({ id, reached }) => !reached && id !== server.memberId);
     const listed = withCauses(

@@ -4,6 +4,7 @@ import type { OtherMember, Position } from '../proto/generated/kvorumpb.js';
 import { requestTimeoutMs } from '../server/options.js';
 import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found, SERVICE_CAUSES } from './catalog.js';
+import type { ClosedMembers } from './closed-members.js';
 
 export const CATCHING_UP = 'it catches up with the leader';
 
@@ -24,15 +25,27 @@ export function inServiceFor(server: GuardedServer): Set<bigint> {
   return new Set([...reachedBy(server)].filter((id) => !server.raft.isOutOfService(id)));
 }
 
+/** Why a member is out of service; undefined if it is not, as far as this member knows. */
+export function serviceCauseOf(
+  id: bigint,
+  { raft }: GuardedServer,
+  closed?: Pick<ClosedMembers, 'has'>,
+): keyof typeof SERVICE_CAUSES | undefined {
+  return closed?.has(id) ? 'full' : raft.outOfServiceCause(id);
+}
+
 /** Whether writes work and how many losses they survive, as far as this member sees. It asks nobody. */
-export function judgeQuorum(server: GuardedServer): { verdict: string; found: Found } {
+export function judgeQuorum(
+  server: GuardedServer,
+  closed?: Pick<ClosedMembers, 'has'>,
+): { verdict: string; found: Found } {
   const { cluster } = server;
   const witness = server.witness?.status;
   const reached = inServiceFor(server);
   const voters = cluster.votingMembers();
   if (voters.length === 0) return judgeNewMember(server);
   const absenceOf = (member: Member): string => {
-    const cause = server.raft.outOfServiceCause(member.id);
+    const cause = serviceCauseOf(member.id, server, closed);
     return withCause(
       placeOf(member, server.hasHadLeader),
       cause

@@ -9,6 +9,9 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Tab } from '../support/browser.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
+import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -19,7 +22,19 @@ import { Cluster } from './support/cluster.js';
 
 const MIB = 2 ** 20;
 const OUT = /out of service, because its disk is full/;
+const OTHER_FILE = 'other.log';
 const run = promisify(execFile);
+
+function leaveFreeIn(directory: string, freeBytes: number): void {
+  const otherFile = join(directory, OTHER_FILE);
+  const { bavail, bsize } = statfsSync(directory);
+  // The member writes meanwhile, so the last bytes are taken by a write.
+  const takenBytes = statSync(otherFile, { throwIfNoEntry: false })?.size ?? 0;
+  const sizeBytes = takenBytes + bavail * bsize - (freeBytes || MIB);
+  execFileSync('fallocate', ['-l', `${sizeBytes}`, otherFile]);
+  if (freeBytes === 0)
+    assert.throws(() => appendFileSync(otherFile, Buffer.alloc(8 * MIB)), /ENOSPC/);
+}
 
 async function start(context: TestContext, flags: readonly string[] = []) {
   const directory = mountedDirectory(context, 'size=400m');
@@ -34,7 +49,6 @@ async function start(context: TestContext, flags: readonly string[] = []) {
       async (response) => `${response.status} ${await response.text()}`,
       () => 'no answer',
     );
-  const otherFile = join(directory, 'other.log');
   return {
     cluster,
     leader,
@@ -43,16 +57,8 @@ async function start(context: TestContext, flags: readonly string[] = []) {
     url,
     ask,
     endpoints: `--endpoints=${cluster.members.map((member) => member.clientAddress)}`,
-    leaveFree(freeBytes: number): void {
-      const { bavail, bsize } = statfsSync(directory);
-      // The member writes meanwhile, so the last bytes are taken by a write.
-      const takenBytes = statSync(otherFile, { throwIfNoEntry: false })?.size ?? 0;
-      const sizeBytes = takenBytes + bavail * bsize - (freeBytes || MIB);
-      execFileSync('fallocate', ['-l', `${sizeBytes}`, otherFile]);
-      if (freeBytes === 0)
-        assert.throws(() => appendFileSync(otherFile, Buffer.alloc(8 * MIB)), /ENOSPC/);
-    },
-    giveBack: () => rmSync(otherFile),
+    leaveFree: (freeBytes: number) => leaveFreeIn(directory, freeBytes),
+    giveBack: () => rmSync(join(directory, OTHER_FILE)),
     writeUntilOut: () =>
       waitUntil('the member to be out of service', async () => {
         await leader.client.put('load', 'x'.repeat(10_000));
@@ -215,6 +221,82 @@ test('status shows the cluster, the cause and what to do, at that member and at 
   const json = await status('--check', '--cluster', '-w', 'json', `--endpoints=${url}`);
   const reports = JSON.parse(json.stdout) as { Name: string }[];
   assert.deepEqual(reports.map(({ Name }) => Name).sort(), ['m1', 'm2', 'm3']);
+});
+
+test('the others say why a member cannot open its data, until it stops', async (context) => {
+  const subject = await start(context);
+  if (subject === undefined) return;
+  const { leader, full } = subject;
+  const leaderSays = (text: RegExp) =>
+    waitUntil(`the leader to say ${text}`, async () => {
+      const { stdout } = await status(`--endpoints=${leader.clientAddress}`);
+      return text.test(stdout) && stdout;
+    });
+  await full.kill();
+  subject.leaveFree(0);
+  const neverServes = assert.rejects(full.start());
+  const stdout = await leaderSays(/m3 \(out of service\)/);
+  assert.match(
+    stdout,
+    /m3 at \S+ \(out of service: its disk is full\)\n {2}Free space on the full/,
+  );
+  assert.doesNotMatch(stdout, /unreachable|Start them/);
+  const withoutLogin = await (await fetch(`http://${leader.clientAddress}/findings`)).text();
+  assert.match(withoutLogin, /Some members are out of service.*Free space on the full disk/);
+  const ofWebUi = await fetch(`http://${leader.clientAddress}/v3/kvorum/findings`, {
+    method: 'POST',
+    body: '{}',
+  });
+  assert.match(await ofWebUi.text(), /"name":"m3","out_of_service":"full"/);
+
+  await full.kill();
+  await neverServes;
+  assert.match(await leaderSays(/m3 \(not reached\)/), /Start them/);
+});
+
+test('they do so too with certificates as under kubeadm', async (context) => {
+  const directory = requireOpenssl(context) && mountedDirectory(context, 'size=400m');
+  if (!directory) return;
+  const authority = TestCa.create(context);
+  const ports = await freePorts(6);
+  const url = (at: number): string => `https://127.0.0.1:${ports[at]}`;
+  const tlsFlags = (prefix: string, name: string): string[] => {
+    const { certFile, keyFile } = authority.issue(name);
+    const files = [`cert-file=${certFile}`, `key-file=${keyFile}`];
+    const checks = [`trusted-ca-file=${authority.caFile}`, 'client-cert-auth'];
+    return [...files, ...checks].map((flag) => `--${prefix}${flag}`);
+  };
+  const members = [0, 1, 2].map((at) => {
+    const member = new Member({
+      name: `m${at + 1}`,
+      dataDirectory: join(at === 2 ? directory : temporaryDirectory(context), 'data'),
+      clientPort: ports[at] ?? 0,
+      peerPort: ports[3 + at] ?? 0,
+      flags: [
+        `--initial-cluster=m1=${url(3)},m2=${url(4)},m3=${url(5)}`,
+        ...['listen', 'advertise'].map((use) => `--${use}-client-urls=${url(at)}`),
+        ...['listen', 'initial-advertise'].map((use) => `--${use}-peer-urls=${url(3 + at)}`),
+        ...tlsFlags('', `server${at}`),
+        ...tlsFlags('peer-', `peer${at}`),
+      ],
+    });
+    context.after(() => member.kill());
+    return member;
+  });
+  await Promise.all(members.map((member) => member.start()));
+  const full = members[2] ?? assert.fail();
+  await full.kill();
+  leaveFreeIn(directory, 0);
+  const neverServes = assert.rejects(full.start());
+  const { certFile, keyFile } = authority.issue('operator');
+  const login = [`--cacert=${authority.caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
+  const stdout = await waitUntil('m1 to know', async () => {
+    const told = await status(...login, `--endpoints=${url(0)}`);
+    return /m3 \(out of service\)/.test(told.stdout) && told.stdout;
+  });
+  assert.match(stdout, /its disk is full\)\n {2}Free space on the full disk/);
+  await full.kill();
+  await neverServes;
 });
 
 test('with authentication, it shows the cause but no directory, and leads to the others', async (context) => {

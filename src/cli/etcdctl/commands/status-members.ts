@@ -1,5 +1,5 @@
 /** Matches the answers of endpoints with the cluster's members. A URL may lead to another member than it should. */
-import { anyOf, listOf, SERVICE_CAUSES, withCauses } from '../../../findings/catalog.js';
+import { anyOf, hasClosedData, listOf, withCauses } from '../../../findings/catalog.js';
 import type { SeenMember } from '../../../proto/generated/kvorumpb.js';
 import type { EndpointReport } from '../output/result.js';
 
@@ -57,16 +57,12 @@ export function matchMembers(
   });
 }
 
-/** A member that cannot open its data is silent to the others. Only its client port shows that it is out of service. */
+/** Only the client port of a member with closed data shows that it is out of service, and the others may not reach that port. */
 export function withClosedMembers(
   reports: readonly EndpointReport[],
   members: readonly NamedMember[],
 ): EndpointReport[] {
-  const closed = reports.filter(
-    ({ position, findings }) =>
-      position === undefined &&
-      findings.some(({ detail }) => detail === SERVICE_CAUSES.full.trouble),
-  );
+  const closed = reports.filter(hasClosedData);
   const isClosed = ({ id, reached }: SeenMember): boolean => {
     const urls = members.find((member) => member.id === id.toString(16))?.clientUrls ?? [];
     return !reached && closed.some(({ endpoint }) => urls.includes(endpoint));
