@@ -86,9 +86,10 @@ export async function outOfServiceUntilRoom(
   dependencies: SocketDependencies,
 ): Promise<void> {
   const { disk_full: full } = await ofFreeSpace(config, nodeDisk, 0);
-  const detail = (run.fullDisk.hadNoAuth && full) || '';
+  const { hadNoAuth, lastMembers, initialNames } = run.fullDisk;
+  const known = { detail: (hadNoAuth && full) || '', lastMembers, initialNames };
   const handler: RequestListener = (request, response) =>
-    answerWithoutRoom(request, response, detail);
+    answerWithoutRoom(request, response, known);
   const sockets = await bindAll({ ...config, listenPeerUrls: [] }, dependencies);
   try {
     for (const listeners of [sockets.clients, sockets.httpClients])

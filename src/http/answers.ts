@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { posix } from 'node:path';
 import type { Report } from '../findings/index.js';
-import { type Cluster, formatId } from '../membership/index.js';
+import { type Cluster, formatId, type Member } from '../membership/index.js';
 import { reportedVersion } from '../server/index.js';
 
 /** Sends plain text like Go's http.Error, with the header that stops browsers from guessing its type. */
@@ -47,15 +47,24 @@ export function refuseOtherMethods(
   return true;
 }
 
-/** Answers `/findings`, which asks for no user. */
+/** Answers `/findings`, which asks for no user. `last` is the member list of a member whose data is closed. */
 export function sendFindings(
   response: ServerResponse,
   report: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,
+  last?: readonly Member[],
 ): void {
   const { verdict, findings, notices, position } = report;
   const members = report.members?.map((member) => ({ ...member, id: formatId(member.id) }));
+  const lastMembers = last?.map(({ id, name, clientUrls, isLearner }) => ({
+    id: formatId(id),
+    name,
+    clientUrls,
+    isLearner,
+  }));
   response.writeHead(200, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' });
-  response.end(`${JSON.stringify({ verdict, findings, notices, position, members })}\n`);
+  response.end(
+    `${JSON.stringify({ verdict, findings, notices, position, members, lastMembers })}\n`,
+  );
 }
 
 /** The body of /version. */

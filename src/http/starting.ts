@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { CATALOG, listOf, SERVICE_CAUSES, withCauses } from '../findings/index.js';
+import { formatId, type Member } from '../membership/index.js';
 import { OUT_OF_SERVICE, type StartActivity } from '../server/index.js';
 import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
 import { FINDING_METRIC } from './metrics/finding-families.js';
@@ -69,15 +70,24 @@ export function answerWhileStarting(
   }
 }
 
-/** Answers probes while the disk is too full to open the data. `detail` names the directory, if that may be shown. */
+/** What a member may show while its data is closed. */
+export interface ClosedData {
+  /** Names the full directory. */
+  readonly detail?: string;
+  /** Undefined if the data has not been open in this process. */
+  readonly lastMembers?: readonly Member[] | undefined;
+  readonly initialNames?: readonly string[];
+}
+
+/** Answers probes while the disk is too full to open the data. */
 export function answerWithoutRoom(
   request: IncomingMessage,
   response: ServerResponse,
-  detail = '',
+  known: ClosedData = {},
 ): void {
   const [path = '/', ...rest] = (request.url ?? '/').split('?');
   const isSerializable = new URLSearchParams(rest.join('?')).get('serializable') === 'true';
-  const found = { out_of_service: SERVICE_CAUSES.full.trouble, disk_full: detail };
+  const found = { out_of_service: SERVICE_CAUSES.full.trouble, disk_full: known.detail ?? '' };
   const findings = withCauses(listOf(found), 'full', []);
   request.resume();
   if (refuseOtherMethods(request, response)) return;
@@ -86,11 +96,20 @@ export function answerWithoutRoom(
     const body = { health: `${isSerializable}`, reason: OUT_OF_SERVICE };
     sendText(response, isSerializable ? 200 : 503, `${JSON.stringify(body)}\n`);
   } else if (path === '/findings') {
-    sendFindings(response, { verdict: 'this member cannot open its data', findings });
+    const verdict = `this member cannot open its data${membersText(known)}`;
+    sendFindings(response, { verdict, findings }, known.lastMembers);
   } else if (path === '/metrics') {
     const labels = findings.map(({ name, severity }) => `{name="${name}",severity="${severity}"}`);
     sendText(response, 200, raised(FINDING_METRIC, labels));
   } else sendText(response, 503, `[-]started failed: ${OUT_OF_SERVICE}\n`);
+}
+
+function membersText({ lastMembers = [], initialNames = [] }: ClosedData): string {
+  const names = lastMembers.map(({ id, name }) => name || formatId(id));
+  if (names.length > 0) return `; the members were ${names.sort().join(', ')}`;
+  // By default, the flag names only this member.
+  if (initialNames.length < 2) return '';
+  return `; --initial-cluster names ${initialNames.toSorted().join(', ')}`;
 }
 
 function raised({ name, help }: { name: string; help: string }, labelSets = ['']): string {

@@ -2,6 +2,7 @@ import { causesOf, errorText, isNoSpace, isOverDiskQuota } from '../base/errors.
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
+import type { Member } from '../membership/index.js';
 import { type KvorumServer, OUT_OF_SERVICE } from '../server/index.js';
 import type { ServerOptions } from '../server/options.js';
 import type { Disk } from '../storage/disk.js';
@@ -21,7 +22,7 @@ export class FullDisk {
   readonly #logger: Logger;
   #options: ServerOptions | undefined;
   /** As of the last run in this process. */
-  #memberCount: number | undefined;
+  #members: readonly Member[] | undefined;
   #hadNoAuth = false;
   /** The free space does not show the quota of a user, so only another start can find out whether it allows more. */
   #isQuotaHidden = false;
@@ -36,6 +37,16 @@ export class FullDisk {
     return this.#hadNoAuth;
   }
 
+  /** The members at the end of the last run in this process; undefined if there was none. */
+  get lastMembers(): readonly Member[] | undefined {
+    return this.#members;
+  }
+
+  /** The names in `--initial-cluster`. */
+  get initialNames(): string[] {
+    return this.#options?.initialMembers.map(({ name }) => name) ?? [];
+  }
+
   /** Opens the member, and notes where its data is and whether it has peers. */
   async open<Server extends KvorumServer>(
     options: ServerOptions,
@@ -44,7 +55,7 @@ export class FullDisk {
     this.#options = options;
     const server = await open();
     void server.stopped.then(() => {
-      this.#memberCount = server.cluster.memberCount;
+      this.#members = server.cluster.members();
       this.#hadNoAuth = !server.auth.isEnabled;
     });
     return server;
@@ -55,7 +66,7 @@ export class FullDisk {
     if (this.#options === undefined || !causesOf(failure).some(isNoSpace)) return false;
     const { dataDir, initialMembers, initialClusterState } = this.#options;
     const byFlags = initialClusterState === 'existing' ? Infinity : initialMembers.length;
-    if ((this.#memberCount ?? byFlags) < 2) return false;
+    if ((this.#members?.length ?? byFlags) < 2) return false;
     const { backendPath } = layoutOf(dataDir);
     if (!(await this.#disk.exists(backendPath))) return false;
     const hasRoom = await this.#hasRoom('rewrite');

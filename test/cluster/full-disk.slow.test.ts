@@ -190,7 +190,9 @@ for (const ending of ['gets room', 'is stopped']) {
     await subject.writeUntilOut();
     await subject.assertIsOut();
     for (const key of acknowledged) assert.ok(await leader.client.get(key), key);
-    const { stdout } = await status('--cluster', `--endpoints=${subject.url}`);
+    const { stdout, stderr } = await status('--cluster', `--endpoints=${subject.url}`);
+    assert.match(stdout, /Members.*: m1.*, m2.*, m3 \(out of service\)/);
+    assert.doesNotMatch(stderr, /does not list them/);
     assert.ok(stdout.includes(`The disk is almost full: ${subject.directory}`), stdout);
     if (ending === 'is stopped') return await full.stop();
     subject.giveBack();
@@ -325,6 +327,7 @@ test('with authentication, it shows the cause but no directory, and leads to the
     return /cannot open its data/.test(text) && text;
   });
   assert.ok(!closed.includes(directory));
+  assert.match(closed, /cannot open its data; --initial-cluster names m1, m2, m3"/);
   assert.match((await status('--cluster', atFull)).stderr, /does not list them: ask another one/);
   subject.giveBack();
   await started;
@@ -372,7 +375,8 @@ test('its web UI shows the cluster and the directory, and the cause also while t
   await subject.full.kill();
   subject.leaveFree(0);
   const started = subject.full.start();
-  for (const text of ['cannot open its data', 'Free space on the full disk']) await tab.shows(text);
+  for (const text of ['cannot open its data', 'names m1, m2, m3', 'Free space on the full disk'])
+    await tab.shows(text);
   subject.giveBack();
   await started;
 });

@@ -11,6 +11,7 @@ import {
 import {
   type FindingsResponse,
   Inspect,
+  ListedMember,
   Position,
   SeenMember,
 } from '../../../proto/generated/kvorumpb.js';
@@ -39,7 +40,10 @@ const NO_LOGIN = { user: '', password: '', prompt: '' };
 type Told = Pick<
   EndpointReport,
   'verdict' | 'findings' | 'notices' | 'restricted' | 'position' | 'members'
->;
+> & {
+  /** From a member whose data is closed. The cluster may have changed since. */
+  readonly lastMembers?: readonly NamedMember[] | undefined;
+};
 
 interface Link {
   readonly connection: Connection;
@@ -253,7 +257,10 @@ const listFailure = (reason: string): CommandError =>
 
 /** The members that endpoints list which are all out of service. */
 function listOfAbsent(answers: readonly Told[]): MemberList {
-  const lists = answers.map(({ position }) => position?.members ?? []);
+  const lists: (readonly NamedMember[])[] = [
+    ...answers.map(({ position }) => position?.members ?? []),
+    ...answers.map(({ lastMembers }) => lastMembers ?? []),
+  ];
   const members = lists.find((list) => list.some(({ clientUrls }) => clientUrls.length > 0));
   if (members !== undefined) return { members };
   const reason = 'this member is out of service, and does not list them: ask another one';
@@ -321,14 +328,25 @@ function parseFindings(text: string): Told | undefined {
   const fields = ['name', 'severity', 'summary', 'detail', 'advice'] as const;
   const isWhole = (one: Finding): boolean => fields.every((name) => typeof one[name] === 'string');
   try {
-    const { verdict, findings, notices = [], position, members } = JSON.parse(text) as Told;
+    const {
+      verdict,
+      findings,
+      notices = [],
+      position,
+      members,
+      lastMembers,
+    } = JSON.parse(text) as Told;
     if (typeof verdict !== 'string' || ![...findings, ...notices].every(isWhole)) return undefined;
     // The codec fills in missing fields, and gives the others their types or throws.
     const checked = position && Position.decode(Position.encode(position));
     const seen = members?.map((member) =>
       SeenMember.decode(SeenMember.encode({ ...member, id: BigInt(`0x${member.id}`) })),
     );
-    return { verdict, findings, notices, restricted: true, position: checked, members: seen };
+    const last = lastMembers?.map(({ clientUrls, ...rest }) =>
+      ListedMember.decode(ListedMember.encode({ ...rest, clientUrls: [...clientUrls] })),
+    );
+    const lists = { members: seen, lastMembers: last };
+    return { verdict, findings, notices, restricted: true, position: checked, ...lists };
   } catch {
     return undefined;
   }
