@@ -17,7 +17,7 @@ export const SERVICE_CAUSES = {
     advice: 'Check the slow disk, and what else keeps it busy: docs/operations.md, "A slow disk".',
   },
   link: {
-    trouble: 'it gets no entries from its leader',
+    trouble: 'its link to the leader does not work',
     advice: 'Check the MTU and the firewall between the members: docs/operations.md, "A bad link".',
   },
 };

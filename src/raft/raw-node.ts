@@ -237,7 +237,7 @@ export class RawNode {
     this.#core.mayCampaign = mayCampaign;
   }
 
-  /** Gives up the leadership without a successor. The others elect a new leader when the heartbeats stop. */
+  /** For simulations: gives up the leadership without a successor. The others elect a new leader when the heartbeats stop. */
   stepDown(): void {
     const core = this.#core;
     if (core.state === RaftState.leader) becomeFollower(core, core.term, NO_NODE);

@@ -17,7 +17,7 @@ import type { DiskRoom } from './space/disk-room.js';
 import type { Cost } from './space/entry-cost.js';
 import { type Alarms, AlarmType } from './state/alarms.js';
 
-/** Members that forward a write give up after 7 s or more. It must not enter the log after that. */
+/** Members that forward a write give up after 7 s or more, and it should not enter the log after that. */
 export const MAX_FORWARDED_WAIT_MS = 5000;
 
 const TOO_LARGE =

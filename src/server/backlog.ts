@@ -8,6 +8,8 @@ import { type Fitness, LEAVING_MS, type ServiceState } from './service-state.js'
 /** A member leaves so long before its memory would be full, so that the calls under way are still answered. */
 const LOOKAHEAD_MS = 2 * LEAVING_MS;
 const RETURNING_SHARE = 1 / 2;
+/** A tick in which the link works makes up for so many in which it did not. */
+const RECOVERY_PACE = 4;
 
 export interface BacklogOptions {
   readonly tickMs: number;
@@ -17,9 +19,9 @@ export interface BacklogOptions {
 }
 
 export interface BacklogDependencies {
-  readonly backend: Pick<Backend, 'consistentIndex' | 'flushedIndex' | 'unflushedShare'>;
+  readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedShare'>;
   readonly disk: Pick<DiskMonitor, 'hangs' | 'isBusy'>;
-  readonly health: Pick<Health, 'servedIndex' | 'isCutOff'>;
+  readonly health: Pick<Health, 'storedIndex' | 'servedIndex' | 'isCutOff'>;
   readonly service: Pick<ServiceState, 'report' | 'tick'>;
   readonly driver: Pick<RaftDriver, 'node' | 'lastIndex' | 'aheadShare'>;
 }
@@ -52,8 +54,8 @@ export class Backlog {
 
   tick(): void {
     const { driver, backend, disk, health, service } = this.#dependencies;
-    const { isLeader, knownCommitIndex, reportedIndex } = driver.node;
-    const { servedIndex, isCutOff } = health;
+    const { isLeader, knownCommitIndex } = driver.node;
+    const { storedIndex, servedIndex, isCutOff } = health;
     const hasQuorum = servedIndex !== undefined;
     service.tick(this.#options, isLeader ? 'leader' : `${hasQuorum ? 'with' : 'without'} a quorum`);
 
@@ -64,14 +66,16 @@ export class Backlog {
     const isStuck = this.isStalled && appliedIndex < knownCommitIndex;
     const share = Math.max(driver.aheadShare, backend.unflushedShare);
     const isNearlyFull = this.#fillsSoon(share, knownCommitIndex);
-    const storedIndex = Math.min(reportedIndex, backend.flushedIndex);
     const isBusy = hasQuorum && (disk.isBusy || isNearlyFull);
     const waitedTicks = this.#forDisk.tick(storedIndex, servedIndex ?? newestIndex, isBusy);
     const isUnwell = isStuck || share >= RETURNING_SHARE;
     service.report('slow', this.#fitness(isNearlyFull || isStuck ? waitedTicks : 0, isUnwell));
 
-    this.#cutOffTicks = isCutOff ? this.#cutOffTicks + Number(hasQuorum) : 0;
-    service.report('link', this.#fitness(this.#cutOffTicks, isCutOff));
+    // A bad link works for a moment each time that its streams are opened again, so the count falls only gradually.
+    const { tickMs, timeoutMs } = this.#options;
+    const cutOffTicks = this.#cutOffTicks + (isCutOff ? Number(hasQuorum) : -RECOVERY_PACE);
+    this.#cutOffTicks = Math.max(0, Math.min(cutOffTicks, Math.ceil(timeoutMs / tickMs)));
+    service.report('link', this.#fitness(this.#cutOffTicks, this.#cutOffTicks > 0));
   }
 
   #fitness(leftBehindTicks: number, isUnwell: boolean): Fitness {

@@ -213,7 +213,7 @@ export class PeerLink {
     }
   }
 
-  /** While it waits for the next piece, it is the link's turn. */
+  /** Counts the bytes of a snapshot. It is not being stored while this waits for the next piece. */
   async *#counted(from: NodeId, database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     this.#storingCount--;
     try {

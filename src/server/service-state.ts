@@ -8,7 +8,7 @@ export const LEAVING_MS = 1000;
 
 export const OUT_OF_SERVICE = 'this member is out of service, because its disk is full';
 
-/** Why a member cannot follow. A cause can bring about those after it. */
+/** Why a member cannot follow. Of several, the first is shown: a full disk also keeps a snapshot from arriving. */
 const CAUSES = {
   full: { reason: OUT_OF_SERVICE, advice: 'free space or enlarge the volume' },
   slow: {
@@ -16,7 +16,7 @@ const CAUSES = {
     advice: 'check the disk',
   },
   link: {
-    reason: 'this member is out of service, because it gets no entries from its leader',
+    reason: 'this member is out of service, because its link to the leader does not work',
     advice: 'check the firewall and the MTU between them',
   },
 };

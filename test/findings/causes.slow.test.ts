@@ -131,8 +131,8 @@ test('a follower that reaches only its leader has a quorum', async () => {
     cluster.network.cut(follower.name, name);
     cluster.network.cut(name, follower.name);
   }
-  await cluster.run(10_000);
-  assert.match(await finds(['members_down'], follower), /^2 of 5/);
+  await cluster.run(11_000);
+  assert.match(await finds(['members_down', 'link_broken'], follower), /^2 of 5/);
 });
 
 test('a learner that is absent does not count for the quorum, and its URL loses its password', async () => {

@@ -71,7 +71,7 @@ export class SimNetwork {
   readonly #faults = new Map<string, LinkFault>();
   /** When the last message arrives that is on its way: those of one connection stay in order. */
   readonly #arrivals = new Map<string, number>();
-  /** By `asker>asked`: when the last lost question before a snapshot times out. */
+  /** By `asker>asked`: when the last lost question for facts, or test of the link, times out. */
   readonly #awaitedUntilMs = new Map<string, number>();
   /** The longest that a message takes, in ms. */
   latencyMs = 2;

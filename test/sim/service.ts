@@ -58,7 +58,8 @@ export class ServiceCheck {
       }
       const isDelayed = machines.some(
         (sender) =>
-          sender.server?.raft.peers.sentSnapshots.byMember.get(server.memberId)?.inFlight &&
+          (server.raft.service.cause === 'link' ||
+            sender.server?.raft.peers.sentSnapshots.byMember.get(server.memberId)?.inFlight) &&
           this.#network.awaitsLostFacts(sender.name, machine.name),
       );
       if (!this.#excusedMs.has(machine)) {

@@ -58,7 +58,8 @@ test('a member that was forced and repairs itself forces nothing, and tells of t
   const keys = await write(cluster, 'k', 5);
   await cluster.run(1000);
   for (const other of [b, c]) other.kill();
-  damageStore(a, 'bit', cluster.dice);
+  // The dice may choose a database without records.
+  while (!a.isDamaged) damageStore(a, 'bit', cluster.dice);
   await cluster.until(() => a.server?.repairCount === 1);
   cluster.startAll();
   await cluster.untilWhole();

@@ -15,12 +15,14 @@ export interface Situation {
   readonly electionTimeoutMs: number;
   /** The leader stops, or is removed. */
   readonly mustGo: boolean;
+  /** It goes now, with or without a successor. A transfer that may fail is still better than an election. */
+  readonly isLastChance: boolean;
   /** The members with more room than a leader that is short of it. */
   readonly betterOff: readonly bigint[];
   /** Only disks and links that have passed a test count. Otherwise the answer is the best that can be hoped for. */
   readonly isTested: boolean;
-  /** The last transfer went to this member. If that has failed, an equal one comes first. */
-  readonly lastTried: bigint;
+  /** A transfer to this member has just failed, so an equal one comes first. */
+  readonly failedId: bigint;
 }
 
 export type Reason = 'must go' | 'disk' | 'commits nothing' | 'space' | 'link' | 'priority';
@@ -38,11 +40,14 @@ export function chooseLeader(situation: Situation): Choice | undefined {
   if (leader === undefined) return undefined;
   const prospects = new Prospects(situation, leader);
   const choices = situation.members.flatMap((member) => {
-    // Its memory may fill with entries that are never committed.
+    // A successor takes no more entries while uncommitted ones fill its memory.
     const mayLack = member.intake !== Intake.CURRENT || leader.wal === WalSpeed.TOO_SLOW;
     const isForced = mayLack && !prospects.commits(leader);
-    const reason = prospects.isElectable(member, isForced) && prospects.advantageOf(member);
-    return reason ? { id: member.id, reason, isForced, rank: prospects.rankOf(member) } : [];
+    const isElectable = prospects.isElectable(member, isForced);
+    const counts = isElectable || (situation.isLastChance && prospects.mayTry(member));
+    const reason = counts && prospects.advantageOf(member);
+    const rank = reason ? [Number(isElectable), ...prospects.rankOf(member)] : [];
+    return reason ? { id: member.id, reason, isForced, rank } : [];
   });
   const [best] = choices.sort((a, b) => compare(b.rank, a.rank));
   return best && { id: best.id, reason: best.reason, isForced: best.isForced };
@@ -58,22 +63,26 @@ class Prospects {
     this.#leader = leader;
   }
 
-  /** It needs a quorum's syncs, its own among them. Without the leader's log, it gets no vote from a longer one. */
+  mayTry(member: MemberHealth): boolean {
+    return member !== this.#leader && !member.isLearner && member.isHeard && member.mayLead;
+  }
+
+  /** It needs a quorum's syncs, its own among them. In a forced transfer, voters with a longer log refuse it. */
   isElectable(member: MemberHealth, isForced: boolean): boolean {
-    const { isLearner, isHeard, mayLead, intake } = member;
+    const { intake } = member;
     const catchesUp = intake === Intake.LAGGING && this.#situation.mustGo;
-    if (member === this.#leader || isLearner || !isHeard || !mayLead) return false;
+    if (!this.mayTry(member) || member.diskHangs) return false;
     if (intake !== Intake.CURRENT && !isForced && !catchesUp) return false;
     const votes = (voter: MemberHealth): boolean =>
       this.#syncs(voter, member) && !(isForced && compare(logOf(voter), logOf(member)) > 0);
     return votes(member) && this.#hasQuorum(member, votes);
   }
 
-  /** A member that gets nothing now would get entries over a link that works, unless they are on a disk that hangs. */
+  /** Whether a quorum would acknowledge its entries. A voter that gets none now would get them from its disk, if that works. */
   commits(member: MemberHealth): boolean {
     const acknowledges = (voter: MemberHealth): boolean => {
       if (voter.intake === Intake.NONE) return voter.room > 0 && !member.diskHangs;
-      // Its memory may be full of entries that cannot be committed without the leader's WAL.
+      // While the leader's WAL hangs, a successor may lag only because uncommitted entries fill its memory.
       const isHeldUp = voter === member && this.#leader.wal === WalSpeed.TOO_SLOW;
       return voter.intake === Intake.CURRENT || isHeldUp;
     };
@@ -92,8 +101,9 @@ class Prospects {
     const isSlower =
       member.walStallMs > Math.max(leader.walStallMs, electionTimeoutMs / WRITES_PER_SEGMENT);
     const isWorse = member.isBehind || isSlower || member.room < leader.room;
-    if (!member.isReported || isWorse || !this.#canBeDialed(member)) return undefined;
-    if (this.#votersAt(member).length > this.#votersAt(leader).length) return 'link';
+    if (!member.isReported || isWorse) return undefined;
+    const gain = this.#servedCount(member) - this.#servedCount(leader);
+    if (gain !== 0) return gain > 0 ? 'link' : undefined;
     const isLost = (other: MemberHealth): boolean =>
       this.#areLinked(leader, other) && !this.#areLinked(member, other);
     const isPreferred = member.priority > leader.priority;
@@ -105,9 +115,8 @@ class Prospects {
       Number(this.commits(member)),
       -member.intake,
       member.room,
-      Number(this.#canBeDialed(member)),
-      this.#votersAt(member).length,
-      Number(member.id !== this.#situation.lastTried),
+      this.#servedCount(member),
+      Number(member.id !== this.#situation.failedId),
       Number(member.isReported),
       member.priority,
       -stallMsOf(member),
@@ -115,9 +124,14 @@ class Prospects {
     ];
   }
 
-  /** Renewals of leases reach a leader only if it can. */
-  #canBeDialed({ id }: MemberHealth): boolean {
-    return !this.#leader.isReported || this.#leader.connected.includes(id);
+  /** A voter forwards renewals of leases to its leader, so besides a link it must be able to dial that. */
+  #servedCount(member: MemberHealth): number {
+    const dials = ({ id, isReported, connected, reached }: MemberHealth): boolean =>
+      id === member.id ||
+      !isReported ||
+      connected.includes(member.id) ||
+      reached.includes(member.id);
+    return this.#votersAt(member).filter(dials).length;
   }
 
   #hasQuorum(member: MemberHealth, counts: (voter: MemberHealth) => boolean): boolean {
@@ -143,7 +157,7 @@ class Prospects {
     return a.connected.includes(b.id) || b.connected.includes(a.id);
   }
 
-  /** The leader gets the benefit of the doubt. Of a voter that it does not hear, only `member` can know. */
+  /** Only a successor needs proof. If the leader does not hear the voter, the proof is in the successor's test of their link. */
   #syncs(voter: MemberHealth, member: MemberHealth): boolean {
     const needsProof = this.#situation.isTested && member !== this.#leader;
     if (!voter.isHeard) return !needsProof || member.storing.includes(voter.id);

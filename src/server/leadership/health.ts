@@ -9,7 +9,14 @@ import {
   WalSpeed,
 } from '../../proto/generated/healthpb.js';
 import { WireError } from '../../proto/wire.js';
-import { type Message, MessageType, type NodeId, reportOf, withReport } from '../../raft/index.js';
+import {
+  type Message,
+  MessageType,
+  NO_NODE,
+  type NodeId,
+  reportOf,
+  withReport,
+} from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { PeerLink } from '../peer-link.js';
 import type { DiskMonitor } from '../replication/disk-monitor.js';
@@ -18,6 +25,7 @@ import { Wait } from '../replication/wait.js';
 import type { ServiceState } from '../service-state.js';
 import type { OtherRoom, PeerRooms } from '../space/peer-rooms.js';
 import type { SpaceMonitor } from '../space/space-monitor.js';
+import { Followers } from './followers.js';
 import { LinkTests } from './link-tests.js';
 
 const ROOMS = { full: 0, tight: 1, ample: 2 };
@@ -35,7 +43,7 @@ export interface HealthOptions {
 export interface HealthDependencies {
   readonly scope: Scope;
   readonly cluster: Pick<Cluster, 'members' | 'quorumSize'>;
-  readonly backend: Pick<Backend, 'consistentIndex' | 'flushedIndex'>;
+  readonly backend: Pick<Backend, 'consistentIndex' | 'flushedIndex' | 'writingSinceMs'>;
   readonly driver: Pick<
     RaftDriver,
     'node' | 'durable' | 'lastTerm' | 'leaderHeardMs' | 'mayCampaign' | 'hasWaitingAppends'
@@ -49,20 +57,12 @@ export interface HealthDependencies {
   readonly others: Pick<PeerRooms, 'all'>;
 }
 
-/** What a leader knows of a follower in its term. */
-interface Follower {
-  report: MemberHealth | undefined;
-  silentTicks: number;
-  partialBytes: number;
-  readonly acknowledgement: Wait;
-}
-
 /**
  * How each member is doing. Health is progress: a heartbeat shows only that small messages pass, so a link works if entries
  * arrive over it, or bytes of a large message, however slowly. A follower that has entries which its disk has not taken blames the disk.
  *
  * The leader sends what it knows of all members with one heartbeat in each tick, and each follower answers with its own part.
- * So the reports pass wherever heartbeats do, and all members see the same. Times are ticks, because a pause of this process
+ * So the reports pass wherever heartbeats do, and each member knows how the others are. Times are ticks, because a pause of this process
  * says nothing about the others.
  */
 export class Health {
@@ -71,11 +71,10 @@ export class Health {
   readonly #links: LinkTests;
   readonly #applying = new Wait();
   #commits = { index: 0, stalledTicks: 0 };
-  readonly #followers = new Map<NodeId, Follower>();
+  #followers: Followers;
   /** The members whose next heartbeat or response gets a report. */
-  readonly #due = new Set<NodeId>();
+  #due = new Set<NodeId>();
   #term = 0;
-  #termTicks = 0;
   /** The leader's last one in this term. Undefined under an etcd or a kvorum up to 0.5.0. */
   #report: HealthReport | undefined;
   #encodedReport: Uint8Array = Buffer.alloc(0);
@@ -90,6 +89,7 @@ export class Health {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#links = new LinkTests(options.electionTicks * options.tickMs, dependencies);
+    this.#followers = this.#newFollowers();
   }
 
   get hasReports(): boolean {
@@ -131,11 +131,18 @@ export class Health {
     return stored.sort((a, b) => b - a)[quorumSize - 1];
   }
 
-  /** This follower gets none of the committed entries that it lacks, or its leader does not hear it. */
+  /** This follower gets none of the committed entries that it lacks, or its messages do not reach the leader. */
   get isCutOff(): boolean {
     const { committedIndex, knownCommitIndex } = this.#dependencies.driver.node;
-    const isUnheard = this.#told(this.#options.memberId)?.isHeard === false;
-    return isUnheard || (this.#isStarved && committedIndex < knownCommitIndex);
+    const { isHeard = true, isLinkBroken = false } = this.#told(this.#options.memberId) ?? {};
+    return !isHeard || isLinkBroken || (this.#isStarved && committedIndex < knownCommitIndex);
+  }
+
+  /** The last entry that this member's disk has taken. A store that waits for its next batch is not behind. */
+  get storedIndex(): number {
+    const { driver, backend } = this.#dependencies;
+    const isWriting = backend.writingSinceMs !== undefined;
+    return Math.min(driver.node.reportedIndex, isWriting ? backend.flushedIndex : Infinity);
   }
 
   /** For how long the leader has had entries, and has committed none. */
@@ -163,7 +170,6 @@ export class Health {
     this.#noteTerm();
     this.#applying.tick(backend.consistentIndex, node.knownCommitIndex);
     this.#noteCommits();
-    this.#termTicks++;
     this.#testingTicks--;
     this.#walTestingTicks--;
     this.#runTests();
@@ -187,12 +193,8 @@ export class Health {
     if (term < this.#dependencies.driver.node.term) return;
     this.#noteTerm(term);
     const report = decodeReport(message);
-    if (type === MessageType.heartbeatResponse) {
-      const follower = this.#followers.get(from);
-      if (follower === undefined) return;
-      follower.silentTicks = 0;
-      follower.report = report?.members[0] ?? follower.report;
-    } else if (report !== undefined) {
+    if (type === MessageType.heartbeatResponse) this.#followers.heard(from, report?.members[0]);
+    else if (report !== undefined) {
       this.#report = report;
       this.#due.add(from);
       if (report.asksForTests) this.test();
@@ -202,10 +204,16 @@ export class Health {
   #noteTerm(term = this.#dependencies.driver.node.term): void {
     if (term <= this.#term) return;
     this.#term = term;
-    this.#termTicks = 0;
     this.#report = undefined;
-    this.#followers.clear();
+    this.#followers = this.#newFollowers();
     this.#due.clear();
+  }
+
+  #newFollowers(): Followers {
+    const { driver, peers } = this.#dependencies;
+    const assume = (member: Member, isHeard: boolean) => this.#unreported(member, isHeard);
+    const parts = { node: driver.node, peers, links: this.#links, assume };
+    return new Followers(this.#options.electionTicks, parts);
   }
 
   #noteCommits(): void {
@@ -217,59 +225,25 @@ export class Health {
 
   #lead(): void {
     const { cluster, driver } = this.#dependencies;
-    const all = cluster.members();
-    for (const id of this.#followers.keys())
-      if (!all.some((member) => member.id === id)) this.#followers.delete(id);
-    const members = all.map((member) =>
-      member.id === this.#options.memberId ? this.#own() : this.#tickFollower(member),
-    );
+    const others = cluster.members().filter(({ id }) => id !== this.#options.memberId);
+    const members = [this.#own(), ...this.#followers.tick(others)];
     for (const member of members) {
+      // A link that cannot be dialed gets no test. It is broken if nothing arrives, although the member runs.
       const { id, intake, isHeard } = member;
       const runs = isHeard || members.some(({ connected }) => connected.includes(id));
-      const hasFailed = this.#links.hasFailed(id) || !this.#isConnected(id);
-      member.isLinkBroken = intake === Intake.NONE && runs && hasFailed;
+      const isCut = intake === Intake.NONE && !this.#isConnected(id);
+      member.isLinkBroken = runs && (member.isLinkBroken || isCut);
     }
     const quorumSize = driver.node.leadsAlone ? 1 : cluster.quorumSize();
     this.#report = { members, quorumSize, asksForTests: this.#testingTicks > 0 };
-    this.#due.clear();
-    if (all.length < 2) return;
+    this.#due = new Set(others.map(({ id }) => id));
+    if (others.length === 0) return;
     // Without the lists, a heartbeat of seven members still fits into the smallest packet.
     const brief = members.map((member) => ({ ...member, ...NO_LISTS }));
     this.#encodedReport = HealthReport.encode({ ...this.#report, members: brief });
-    for (const id of this.#followers.keys()) this.#due.add(id);
   }
 
-  #tickFollower(member: Member): MemberHealth {
-    const { driver, peers } = this.#dependencies;
-    const { node } = driver;
-    const { id, isLearner } = member;
-    const partialBytes = peers.partialBytesFrom(id);
-    const follower = this.#followers.get(id) ?? {
-      report: undefined,
-      silentTicks: Infinity,
-      partialBytes,
-      acknowledgement: new Wait(),
-    };
-    this.#followers.set(id, follower);
-    // Its responses may wait behind a large proposal.
-    follower.silentTicks = partialBytes === follower.partialBytes ? follower.silentTicks + 1 : 0;
-    follower.partialBytes = partialBytes;
-    const match = node.matchIndex(id) ?? 0;
-    follower.acknowledgement.tick(match, node.lastIndex);
-    if (follower.silentTicks > this.#patienceTicks) return this.#unreported(member, false);
-    // An acknowledgement waits for up to two writes.
-    const lags = follower.acknowledgement.usualTicks >= 2 * this.#options.electionTicks;
-    const report = follower.report ?? {
-      ...this.#unreported(member, true),
-      wal: lags ? WalSpeed.TOO_SLOW : WalSpeed.QUICK,
-      logTerm: node.term,
-      logIndex: match,
-      storedIndex: match,
-    };
-    const intake = Math.max(report.intake, lags ? Intake.LAGGING : Intake.CURRENT) as Intake;
-    return { ...report, id, isLearner, intake };
-  }
-
+  /** It is starved while it lacks entries, has nothing to write, and nothing of the leader's log arrives. */
   #follow(): void {
     const { driver, peers } = this.#dependencies;
     const { leader, lastIndex, committedIndex, knownCommitIndex } = driver.node;
@@ -282,24 +256,26 @@ export class Health {
     const waits = (isShorter || committedIndex < knownCommitIndex) && !hasWork;
     this.#starvedTicks = waits && position === this.#position ? this.#starvedTicks + 1 : 0;
     this.#position = position;
+    // It has not failed, but given way to a better member.
     if (priority > this.#options.priority) this.#ledMs = -Infinity;
   }
 
-  /** A link to the leader needs a test exactly while no entries arrive over it. A full disk keeps its reserve for a vote. */
+  /** A full disk keeps its reserve for a vote, and during an election a test would delay the vote. */
   #runTests(): void {
     const { cluster, driver, disk, space } = this.#dependencies;
     const { isLeader, leader } = driver.node;
-    // A new leader has heard nobody yet.
-    const isMissed = (id: NodeId): boolean =>
-      this.#termTicks > this.#patienceTicks && this.#told(id)?.intake === Intake.NONE;
-    const isInDoubt = (id: NodeId): boolean =>
-      isLeader ? isMissed(id) : id !== leader && this.#testingTicks > 0;
-    if (this.#walTestingTicks > 0 && space.roomState !== 'full') disk.testWal();
-    this.#links.run(cluster.members().filter(({ id }) => isInDoubt(id) && this.#isConnected(id)));
+    const testsWal = this.#walTestingTicks > 0 || disk.health.wal === WalSpeed.TOO_SLOW;
+    if (testsWal && leader !== NO_NODE && space.roomState !== 'full') disk.testWal();
+    const isInDoubt = ({ id }: Member): boolean => {
+      if (isLeader) return this.#followers.isInDoubt(id) && this.#isConnected(id);
+      // Entries show whether the leader's link works, but not whether the leader can be dialed.
+      return this.#testingTicks > 0 && this.#isConnected(id) !== (id === leader);
+    };
+    this.#links.run(cluster.members().filter(isInDoubt));
   }
 
   #own(): MemberHealth {
-    const { cluster, driver, backend, disk, space, service, scope } = this.#dependencies;
+    const { cluster, driver, disk, space, service, scope } = this.#dependencies;
     const { memberId, priority } = this.#options;
     const { node } = driver;
     const rests = !node.isLeader && scope.nowMs() < this.#ledMs + PRIORITY_REST_MS;
@@ -309,14 +285,14 @@ export class Health {
       isLinkBroken: false,
       isHeard: true,
       isReported: true,
-      mayLead: driver.mayCampaign && !disk.health.diskHangs && service.cause === undefined,
+      mayLead: driver.mayCampaign && service.cause === undefined,
       intake: this.#isStarved ? Intake.NONE : Intake.CURRENT,
       room: ROOMS[space.roomState],
       priority: rests ? 0 : priority,
       isBehind: this.#applying.usualTicks > this.#patienceTicks,
       logTerm: driver.lastTerm,
       logIndex: node.lastIndex,
-      storedIndex: Math.min(node.reportedIndex, backend.flushedIndex),
+      storedIndex: this.storedIndex,
       outOfServiceCause: service.cause ?? '',
       connected: cluster.members().flatMap(({ id }) => (this.#isConnected(id) ? id : [])),
       ...disk.health,

@@ -61,8 +61,9 @@ export class Leadership {
   #betterTicks = 0;
   /** Transfers for which somebody waits. */
   #awaitedCount = 0;
+  #failedId = NO_NODE;
   /** The transfers that this member has begun by itself, each soon after the one before. */
-  #recent = { count: 0, lastId: NO_NODE, pausedUntilMs: -Infinity };
+  #recent = { count: 0, pausedUntilMs: -Infinity };
 
   constructor(options: LeadershipOptions, dependencies: LeadershipDependencies) {
     this.#options = options;
@@ -136,14 +137,15 @@ export class Leadership {
   async #successorOf(id: bigint): Promise<Choice | undefined> {
     const { scope, node, health } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
-    for (let ticks = 0; node.leader === id && ticks <= electionTicks + 2; ticks++) {
-      const choice = this.#choose({ mustGo: true, isTested: node.isLeader });
-      const isHopeless = ticks >= 2 && this.#choose({ mustGo: true }) === undefined;
-      if (choice !== undefined || isHopeless || !node.isLeader) return choice;
+    const lastChance = (): Choice | undefined => this.#choose({ mustGo: true, isLastChance: true });
+    for (let ticks = 0; node.isLeader && node.leader === id; ticks++) {
+      const choice = this.#choose({ mustGo: true, isTested: true });
+      if (choice !== undefined) return choice;
+      if (ticks > electionTicks + 2 || (ticks >= 2 && lastChance() === undefined)) break;
       health.test();
       await scope.sleep(tickMs);
     }
-    return undefined;
+    return lastChance();
   }
 
   /** An etcd or a kvorum up to 0.5.0 does not hand over for a priority, but it does when it is asked. */
@@ -180,7 +182,8 @@ export class Leadership {
       mustGo: false,
       betterOff: room.decision.betterOff,
       isTested: false,
-      lastTried: this.#recent.lastId,
+      isLastChance: false,
+      failedId: this.#failedId,
       ...given,
     });
   }
@@ -192,7 +195,7 @@ export class Leadership {
     const isSoon = scope.nowMs() < this.#recent.pausedUntilMs + 2 * longestMs;
     const count = isSoon ? this.#recent.count + 1 : 1;
     const pausedUntilMs = scope.nowMs() + backOffMs({ firstMs, longestMs }, count);
-    this.#recent = { count, lastId: choice.id, pausedUntilMs };
+    this.#recent = { count, pausedUntilMs };
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
@@ -211,6 +214,7 @@ export class Leadership {
     const startMs = scope.nowMs();
     driver.transferLeader(id, isForced);
     this.#awaitedCount++;
+    this.#failedId = id;
     try {
       while (node.leader !== id) {
         // etcd has no status code for this error.
@@ -220,6 +224,7 @@ export class Leadership {
     } finally {
       this.#awaitedCount--;
     }
+    this.#failedId = NO_NODE;
     logger.info('leadership transfer finished', {
       ...fields,
       'old-leader-member-id': former,

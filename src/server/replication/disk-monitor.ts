@@ -8,7 +8,7 @@ import type { RaftDriver } from './raft-driver.js';
 
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
 const MIN_STORE_HUNG_MS = 5000;
-/** In election timeouts: for how long a slow write is remembered, and the pause between two tests. */
+/** In election timeouts: for how long a slow write is remembered, and the shortest pause between two tests. */
 const STALL_MEMORY = 10;
 const TEST_PAUSE = 1 / 4;
 /** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
@@ -97,7 +97,8 @@ export class DiskMonitor {
   #isTesting = false;
   #ticks = 0;
   #hungTick = -1;
-  #lastTest = { endTick: -Infinity, tookTicks: 0 };
+  #nextTestTick = 0;
+  #provenUntilTick = -1;
 
   constructor(options: DiskMonitorOptions, dependencies: DiskMonitorDependencies) {
     const { tickMs, electionTicks } = options;
@@ -118,11 +119,8 @@ export class DiskMonitor {
   }
 
   get health(): Pick<MemberHealth, 'wal' | 'diskHangs' | 'walStallMs' | 'storeStallMs'> {
-    const { tickMs, electionTicks } = this.#options;
-    const { endTick, tookTicks } = this.#lastTest;
-    // A test counts until the next is overdue, so that disks which hang together are not mistaken for better ones.
-    const isProven = this.#ticks <= endTick + tookTicks + 2 * TEST_PAUSE * electionTicks;
-    const speed = isProven ? WalSpeed.QUICK : WalSpeed.UNTESTED;
+    const { tickMs } = this.#options;
+    const speed = this.#ticks <= this.#provenUntilTick ? WalSpeed.QUICK : WalSpeed.UNTESTED;
     return {
       wal: this.#isWalTooSlow ? WalSpeed.TOO_SLOW : speed,
       diskHangs: this.#isWalTooSlow || this.#store.hangs,
@@ -133,14 +131,20 @@ export class DiskMonitor {
 
   /** An idle disk shows nothing, so this writes to it, unless it has just done so. */
   testWal(): void {
-    const pauseTicks = this.#isWalTooSlow ? 0 : TEST_PAUSE * this.#options.electionTicks;
-    if (this.#isTesting || this.#ticks < this.#lastTest.endTick + pauseTicks) return;
+    if (this.#isTesting || this.#ticks < this.#nextTestTick) return;
+    const { electionTicks } = this.#options;
     const startTick = this.#ticks;
     this.#isTesting = true;
     this.#dependencies.wal.probe((error) => {
+      const tookTicks = this.#ticks - startTick;
+      const leastTicks = TEST_PAUSE * electionTicks;
       this.#isTesting = false;
       this.#isWalTooSlow = this.#hungTick > startTick || error !== null;
-      this.#lastTest = { endTick: this.#ticks, tookTicks: this.#ticks - startTick };
+      // A slow disk is left alone for most of the time, or votes would wait behind tests. One that has hung may be well again.
+      const hasHung = tookTicks > 2 * electionTicks;
+      this.#nextTestTick = this.#ticks + (hasHung ? 0 : leastTicks + 3 * tookTicks);
+      // A test counts until the next is overdue, so that disks which hang together are not mistaken for better ones.
+      this.#provenUntilTick = this.#nextTestTick + tookTicks + leastTicks;
     });
   }
 
@@ -157,7 +161,6 @@ export class DiskMonitor {
     this.#ticks++;
     this.#isWalTooSlow ||= logHangs;
     if (logHangs) this.#hungTick = this.#ticks;
-    if (this.#isWalTooSlow && !logHangs) this.testWal();
   }
 }
 

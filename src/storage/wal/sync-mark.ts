@@ -105,10 +105,11 @@ export class SyncMarkWriter {
   readonly #directory: string;
   readonly #dependencies: WriterDependencies;
   #mark: SyncMark;
-  /** The last write. At most one of the timer and one of the WAL are under way. */
+  /** The last write. At most one of the timer, one of a segment and two of votes are under way. */
   #writing: Promise<void> = Promise.resolve();
   /** Set until the timer's write is over. */
   #cancelTimer: (() => void) | undefined;
+  #voteSyncCount = 0;
   #isStopped = false;
   #hasFailed = false;
   #hasWritten = false;
@@ -134,6 +135,20 @@ export class SyncMarkWriter {
   /** Makes the mark durable now. */
   sync(): Promise<void> {
     return this.#enqueue(true);
+  }
+
+  /** Like {@link sync}, but waits no longer than the mark may lag. On a slow disk, a second sync would lose the election. */
+  syncForVote(): Promise<void> {
+    if (this.#voteSyncCount >= 2) return Promise.resolve();
+    this.#voteSyncCount++;
+    return new Promise((resolve) => {
+      const cancel = this.#dependencies.clock.setTimeout(resolve, MARK_DELAY_MS);
+      void this.sync().then(() => {
+        this.#voteSyncCount--;
+        cancel();
+        resolve();
+      });
+    });
   }
 
   /** Resolves when the file is no longer in use. */

@@ -524,7 +524,8 @@ export class Wal {
     const mark = this.#syncMark;
     mark?.advance(this.#fileSegment.sequence, this.#syncedEnd);
     if (mark !== undefined && (chunk.hasVote || chunk.segment !== undefined)) {
-      void mark.sync().then(() => this.#completed(chunk));
+      const syncing = chunk.segment === undefined ? mark.syncForVote() : mark.sync();
+      void syncing.then(() => this.#completed(chunk));
     } else this.#completed(chunk);
   }
 

@@ -21,7 +21,8 @@ const situationOf = (members: MemberHealth[], given: Partial<Situation>): Situat
   mustGo: false,
   betterOff: [],
   isTested: true,
-  lastTried: 0n,
+  isLastChance: false,
+  failedId: 0n,
   ...given,
 });
 
@@ -29,7 +30,11 @@ const situationOf = (members: MemberHealth[], given: Partial<Situation>): Situat
 function choose(changes: Changes[], given: Partial<Situation> = {}): string {
   const followers = changes.slice(1).map((_, at) => BigInt(at + 2));
   const members = changes.map((each, at) =>
-    well(BigInt(at + 1), followers, { ...(at === 0 && { reached: [] }), ...each }),
+    well(BigInt(at + 1), followers, {
+      connected: [1n, ...followers],
+      ...(at === 0 && { reached: [] }),
+      ...each,
+    }),
   );
   const choice = chooseLeader(situationOf(members, given));
   return choice ? `${choice.id}: ${choice.reason}${choice.isForced ? ', forced' : ''}` : 'stays';
@@ -51,12 +56,29 @@ describe('a leader that must go', () => {
     assert.equal(choose([{}, HANGS, HANGS, HANGS, {}], mustGo), 'stays');
   });
 
+  it('tries the best at last, although it may not be elected', () => {
+    const slow = { ...HANGS, mayLead: true };
+    const lastChance = { ...mustGo, isLastChance: true };
+    assert.equal(
+      choose([slow, { ...slow, walStallMs: 2000 }, slow], lastChance),
+      '3: must go, forced',
+    );
+    assert.equal(choose([{}, slow, { room: 1 }], lastChance), '3: must go');
+    assert.equal(choose([{}, { mayLead: false }, UNHEARD], lastChance), 'stays');
+  });
+
   it('prefers one that keeps up, has room, reaches all, has not failed, and has a priority', () => {
     for (const worse of [{ intake: Intake.LAGGING }, { room: 1 }, { walStallMs: 300 }, OF_ETCD])
       assert.equal(choose([{}, worse, {}], mustGo), '3: must go');
-    const apart = [{}, { connected: [3n, 5n] }, {}, { connected: [3n, 5n] }, {}];
+    const apart = [
+      {},
+      { connected: [1n, 3n, 5n], reached: [] },
+      {},
+      { connected: [1n, 3n, 5n], reached: [] },
+      {},
+    ];
     assert.equal(choose(apart, mustGo), '3: must go');
-    assert.equal(choose([{}, {}, {}], { ...mustGo, lastTried: 2n }), '3: must go');
+    assert.equal(choose([{}, {}, {}], { ...mustGo, failedId: 2n }), '3: must go');
     assert.equal(choose([{}, {}, { priority: 1 }], mustGo), '3: must go');
   });
 });
@@ -109,13 +131,18 @@ describe('a link that passes nothing', () => {
   it('moves nothing to a member that is worse in another way', () => {
     for (const worse of [{ room: 1 }, { isBehind: true }, { walStallMs: 800 }, OF_ETCD])
       assert.equal(choose([{}, UNHEARD, worse]), 'stays');
-    assert.equal(choose([{ connected: [] }, UNHEARD, {}]), 'stays');
   });
 
   it('ends a leader that commits nothing, in favour of the longest log', () => {
     assert.equal(choose([{}, STARVED, { ...STARVED, logIndex: 6 }]), '3: commits nothing, forced');
     assert.equal(choose([{}, STARVED, { ...STARVED, ...HANGS }]), 'stays');
     assert.equal(choose([{}, STARVED]), 'stays');
+  });
+
+  it('ends a leader that the others cannot dial', () => {
+    const undialed = { connected: [2n, 3n] };
+    assert.equal(choose([{}, undialed, undialed]), '2: link');
+    assert.equal(choose([{}, { ...undialed, reached: [1n, 3n] }, {}]), 'stays');
   });
 
   it('is not a slow link', () => {

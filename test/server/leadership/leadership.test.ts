@@ -36,7 +36,7 @@ function createLeadership(
     testCount: 0,
   };
   const healthOf = ({ id, isLearner }: Member) =>
-    well(id, [...heard.keys()], {
+    well(id, [1n, ...heard.keys()], {
       isLearner,
       isHeard: heard.has(id) || id === 1n || id === raft.leader,
       isReported: raft.isLeader || id === 1n,

@@ -1,9 +1,11 @@
-/** What operators see of a bad link, and when a member that has left for it returns, in virtual time. */
+/** Bad links and slow disks in virtual time: who leads, who serves, and what operators see. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { Findings } from '../../../src/findings/index.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import { type Message, MessageType } from '../../../src/raft/index.js';
+import { Health } from '../../../src/server/leadership/health.js';
 import type { SimMachine } from '../../sim/member.js';
 import { key, serverOf, start } from '../sick-scene.js';
 
@@ -46,10 +48,13 @@ test('all members name the link of one that gets no entries, and why that is out
   assert.deepEqual([leader, third, follower].map(findingsOf), [
     [link],
     [link],
-    ['out_of_service: it gets no entries from its leader', link],
+    ['out_of_service: its link to the leader does not work', link],
   ]);
   for (const machine of [leader, third])
-    assert.match(JSON.stringify(reportOf(machine).findings), /out of service: it gets no entries/);
+    assert.match(
+      JSON.stringify(reportOf(machine).findings),
+      /out of service: its link to the leader/,
+    );
   cluster.network.healAll();
   await cluster.run(12_000);
   assert.deepEqual(cluster.machines.flatMap(findingsOf), []);
@@ -115,4 +120,47 @@ test('a leader that stops passes over a member whose idle disk hangs', async () 
     assert.ok(leaders.length === 1 && !leaders.includes(leader) && !leaders.includes(hung));
     assert.ok(!cluster.log.some((line) => line.includes('transfer failed')));
   }
+});
+
+for (const flushMs of [600, 800]) {
+  test(`a leader that stops is followed after one vote, if all flushes take ${flushMs} ms`, async () => {
+    const { cluster, leader, load } = await start();
+    for (const { disk } of cluster.machines) disk.flushMs = flushMs;
+    await load(3000, () => [leader]);
+    const { term } = serverOf(leader);
+    await cluster.settle(serverOf(leader).leadership.transferOnStop());
+    const successor = cluster.machines.find(({ server }) => server?.isLeader) ?? assert.fail();
+    assert.deepEqual([successor === leader, serverOf(successor).term], [false, term + 1]);
+  });
+}
+
+test('a leader with a wrong MTU hands over to members that send no reports', async (context) => {
+  const { sending } = Health.prototype;
+  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
+    return message.type === MessageType.heartbeat ? sending.call(this, message) : message;
+  });
+  const { leader, follower, third, load, wrongMtu } = await startWatched();
+  wrongMtu(leader, follower, third);
+  await load(9000, () => [leader], LARGE_BYTES);
+  assert.ok(!serverOf(leader).isLeader);
+  assert.ok((await load(1000, () => [follower, third], LARGE_BYTES)).longestMs < 50);
+});
+
+test('a member whose large messages do not reach the leader leaves service once', async () => {
+  const { cluster, leader, follower, third, load, serving } = await start();
+  for (const { name } of [leader, third]) cluster.network.loseLarge(follower.name, name);
+  await load(40_000, () => serving().filter((each) => each === follower), LARGE_BYTES);
+  assert.ok(serverOf(follower).isOutOfService);
+  assert.equal(cluster.log.filter((line) => line.includes('is out of service')).length, 1);
+});
+
+test('a long interval between batches of the store does not keep a member with a hung disk in service', async () => {
+  const { follower, third, load } = await start({
+    backendBatchIntervalMs: 60_000,
+    backendBatchLimit: 10_000,
+    maxUnappliedBytes: 100_000,
+  });
+  follower.disk.hang();
+  await load(8000, () => [third], 1000);
+  assert.ok(serverOf(follower).isOutOfService);
 });

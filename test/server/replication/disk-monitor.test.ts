@@ -38,7 +38,10 @@ function createMember() {
       },
     },
   );
-  clock.setInterval(() => monitor.tick(), 100);
+  clock.setInterval(() => {
+    monitor.tick();
+    if (monitor.health.wal === WalSpeed.TOO_SLOW && !monitor.hangs) monitor.testWal();
+  }, 100);
   /** What was done since the last call. */
   const calls = (): string[] => noted.splice(0);
   const beginWrite = (): void => {
@@ -78,7 +81,7 @@ describe('a WAL whose write hangs', () => {
       assert.equal(monitor.health.wal, WalSpeed.TOO_SLOW);
     }
     wal.syncMs = 700;
-    clock.advance(2200);
+    clock.advance(7000);
     assert.equal(monitor.health.diskHangs, false);
   });
 

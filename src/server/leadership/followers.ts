@@ -1,0 +1,100 @@
+import type { Member } from '../../membership/index.js';
+import { Intake, type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
+import type { NodeId, RaftView } from '../../raft/index.js';
+import type { PeerLink } from '../peer-link.js';
+import { Wait } from '../replication/wait.js';
+import type { LinkTests } from './link-tests.js';
+
+export interface FollowersDependencies {
+  readonly node: Pick<RaftView, 'term' | 'lastIndex' | 'matchIndex'>;
+  readonly peers: Pick<PeerLink, 'partialBytesFrom'>;
+  readonly links: Pick<LinkTests, 'hasFailed'>;
+  /** What can be assumed of a member that says nothing about itself. */
+  readonly assume: (member: Member, isHeard: boolean) => MemberHealth;
+}
+
+interface Follower {
+  report: MemberHealth | undefined;
+  silentTicks: number;
+  partialBytes: number;
+  readonly acknowledgement: Wait;
+  /** Its link should be tested. */
+  isInDoubt: boolean;
+  /** From a test that failed while nothing arrived, until one passes. Small messages may get through in between. */
+  isLinkBroken: boolean;
+}
+
+/** What a leader knows of the other members in one term. */
+export class Followers {
+  readonly #electionTicks: number;
+  readonly #dependencies: FollowersDependencies;
+  readonly #followers = new Map<NodeId, Follower>();
+  #ticks = 0;
+
+  constructor(electionTicks: number, dependencies: FollowersDependencies) {
+    this.#electionTicks = electionTicks;
+    this.#dependencies = dependencies;
+  }
+
+  /** A member has answered a heartbeat. */
+  heard(id: NodeId, report: MemberHealth | undefined): void {
+    const follower = this.#followers.get(id);
+    if (follower === undefined) return;
+    follower.silentTicks = 0;
+    follower.report = report ?? follower.report;
+  }
+
+  /** A new leader has heard nobody yet, so it doubts nobody. */
+  isInDoubt(id: NodeId): boolean {
+    return this.#ticks > this.#electionTicks / 2 && this.#followers.get(id)?.isInDoubt === true;
+  }
+
+  tick(members: readonly Member[]): MemberHealth[] {
+    this.#ticks++;
+    for (const id of this.#followers.keys())
+      if (!members.some((member) => member.id === id)) this.#followers.delete(id);
+    return members.map((member) => this.#tickOne(member));
+  }
+
+  #tickOne(member: Member): MemberHealth {
+    const { node, peers, links, assume } = this.#dependencies;
+    const { id, isLearner } = member;
+    const partialBytes = peers.partialBytesFrom(id);
+    const follower = this.#followers.get(id) ?? {
+      report: undefined,
+      silentTicks: Infinity,
+      partialBytes,
+      acknowledgement: new Wait(),
+      isInDoubt: false,
+      isLinkBroken: false,
+    };
+    this.#followers.set(id, follower);
+    // Its responses may wait behind a large proposal.
+    follower.silentTicks = partialBytes === follower.partialBytes ? follower.silentTicks + 1 : 0;
+    follower.partialBytes = partialBytes;
+    const isHeard = follower.silentTicks <= this.#electionTicks / 2;
+    const match = node.matchIndex(id) ?? 0;
+    const waitedTicks = follower.acknowledgement.tick(match, node.lastIndex);
+    // An acknowledgement waits for up to two writes.
+    const lags = follower.acknowledgement.usualTicks >= 2 * this.#electionTicks;
+    const { report } = follower;
+    // A member that sends no reports does not say whether it waits for its link or for its disk. Only a test does.
+    const mayBeStarved = report ? report.intake === Intake.NONE : waitedTicks > this.#electionTicks;
+    const isMissed = !isHeard || mayBeStarved;
+    follower.isLinkBroken = links.hasFailed(id) && (isMissed || follower.isLinkBroken);
+    follower.isInDoubt = isMissed || follower.isLinkBroken;
+    const { isLinkBroken } = follower;
+    if (!isHeard) return { ...assume(member, false), isLinkBroken };
+    const isStarved = mayBeStarved && (report !== undefined || isLinkBroken);
+    const laggingOrCurrent = lags ? Intake.LAGGING : Intake.CURRENT;
+    const known = report ?? {
+      ...assume(member, true),
+      wal: lags && !isStarved ? WalSpeed.TOO_SLOW : WalSpeed.QUICK,
+      logTerm: match > 0 ? node.term : 0,
+      logIndex: match,
+      storedIndex: match,
+    };
+    const intake = isStarved ? Intake.NONE : laggingOrCurrent;
+    return { ...known, id, isLearner, isLinkBroken, intake };
+  }
+}
