@@ -28,6 +28,7 @@ import type { Scheduler } from './scheduler.js';
 const { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases } = Lease.methods;
 const KEYS = [...'abcdefghijkl'].map((name) => LEASED_PREFIX + name);
 const WORKERS = 2;
+const NEW_LEADER_LOOK_MS = 4;
 const PAUSE_MS = [1, 400] as const;
 const TIMEOUT_MS = 1500;
 const RETRY_MS = 300;
@@ -125,7 +126,7 @@ export class LeaseHolders {
 
   async #run(): Promise<void> {
     const workers = Array.from({ length: WORKERS }, () => this.#work());
-    await Promise.all([...workers, this.#askDuringElections()]);
+    await Promise.all([...workers, this.#askDuringElections(), this.#askNewLeaders()]);
     const short = this.#living.filter(({ ttlSeconds }) => ttlSeconds < LONG_TTL_SECONDS);
     await Promise.all(short.map((lease) => this.#end(lease)));
     for (const [place, lease] of this.#living.entries()) {
@@ -173,6 +174,17 @@ export class LeaseHolders {
         this.#renewMany(machine),
       ]);
       await Promise.all(questions);
+    }
+  }
+
+  /** Until its first commit, a leader knows nothing about leases. That lasts only for a round trip. */
+  async #askNewLeaders(): Promise<void> {
+    while (!this.#isStopped) {
+      await this.#scheduler.sleep(NEW_LEADER_LOOK_MS);
+      const machine = this.#machines().find(
+        ({ service, server }) => service && server?.isLeader && !server.lessor.isPrimary,
+      );
+      if (machine) await this.#attempt(this.#timeToLive(this.#someLease(), true, machine));
     }
   }
 
