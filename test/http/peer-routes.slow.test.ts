@@ -27,6 +27,7 @@ test('the peer port of a member with users', async (t) => {
       '/leases': post(),
       '/leases/internal': post(),
       '/kvorum/leases': post(),
+      '/kvorum/link': post('large'),
       '/kvorum/check-state': post('{"revision":1}'),
       '/raft': post(),
       '/raft/snapshot': post(),
