@@ -4,13 +4,7 @@ import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
 import type { TimelineLabel } from '../base/timeline.js';
 import type { Cluster, Member } from '../membership/index.js';
-import type {
-  ClusterQueries,
-  ListedMember,
-  PeerNetwork,
-  PeerStatistics,
-  RaftTransport,
-} from '../peer/index.js';
+import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
@@ -42,7 +36,6 @@ export interface PeerLinkDependencies {
   readonly incoming: IncomingSnapshots;
   readonly holds: LogHolds;
   readonly formats: PeerFormats;
-  readonly queries: Pick<ClusterQueries, 'testLink'>;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
   /** See {@link OutgoingSnapshots}. */
@@ -65,10 +58,11 @@ export interface MessageGuard {
   identify(id: NodeId): Promise<void>;
 }
 
-/** Sends and reads the reports that travel with heartbeats and their responses. */
-export interface HeartbeatRider {
+/** Sends and reads the reports that travel with heartbeats and their responses (`leadership/health.ts`). */
+export interface PeerHealth {
   sending(message: Message): Message;
   received(message: Message): void;
+  healedCount(id: NodeId): number;
 }
 
 export interface RemovalListener {
@@ -89,7 +83,7 @@ export class PeerLink {
   readonly receivedSnapshots: SnapshotTraffic;
   readonly #snapshotBytes = new Map<NodeId, number>();
   #storingCount = 0;
-  #health: HeartbeatRider | undefined;
+  #health: PeerHealth | undefined;
   #takesPart = false;
   #guard: MessageGuard | undefined;
   #removals: RemovalListener | undefined;
@@ -127,11 +121,7 @@ export class PeerLink {
       holds: dependencies.holds,
       formats: dependencies.formats,
       roomOf: dependencies.roomOf,
-      testLink: (id) =>
-        dependencies.queries.testLink(cluster.member(id)?.peerUrls ?? []).then(
-          () => true,
-          () => false,
-        ),
+      healedCount: (id) => this.#health?.healedCount(id) ?? 0,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
         this.sentSnapshots.ended(id, succeeded);
@@ -147,7 +137,7 @@ export class PeerLink {
   }
 
   /** Starts sending and receiving. Messages that arrive earlier are dropped, as if they were lost. */
-  start(health: HeartbeatRider): void {
+  start(health: PeerHealth): void {
     this.#health = health;
     this.#takesPart = true;
   }

@@ -215,7 +215,6 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         holds,
         leaderLoss: this.#leaderLoss,
         formats,
-        queries,
         roomOf: (id) =>
           this.#peerRooms.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
       },

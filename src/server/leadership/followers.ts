@@ -22,6 +22,7 @@ interface Follower {
   isInDoubt: boolean;
   /** From a test that failed while nothing arrived, until one passes. Small messages may get through in between. */
   isLinkBroken: boolean;
+  healedCount: number;
 }
 
 /** What a leader knows of the other members in one term. */
@@ -49,6 +50,10 @@ export class Followers {
     return this.#ticks > this.#electionTicks / 2 && this.#followers.get(id)?.isInDoubt === true;
   }
 
+  healedCount(id: NodeId): number {
+    return this.#followers.get(id)?.healedCount ?? 0;
+  }
+
   tick(members: readonly Member[]): MemberHealth[] {
     this.#ticks++;
     for (const id of this.#followers.keys())
@@ -67,6 +72,7 @@ export class Followers {
       acknowledgement: new Wait(),
       isInDoubt: false,
       isLinkBroken: false,
+      healedCount: 0,
     };
     this.#followers.set(id, follower);
     // Its responses may wait behind a large proposal.
@@ -81,9 +87,10 @@ export class Followers {
     // A member that sends no reports does not say whether it waits for its link or for its disk. Only a test does.
     const mayBeStarved = report ? report.intake === Intake.NONE : waitedTicks > this.#electionTicks;
     const isMissed = !isHeard || mayBeStarved;
-    follower.isLinkBroken = links.hasFailed(id) && (isMissed || follower.isLinkBroken);
-    follower.isInDoubt = isMissed || follower.isLinkBroken;
-    const { isLinkBroken } = follower;
+    const isLinkBroken = links.hasFailed(id) && (isMissed || follower.isLinkBroken);
+    if (follower.isLinkBroken && !isLinkBroken) follower.healedCount++;
+    follower.isLinkBroken = isLinkBroken;
+    follower.isInDoubt = isMissed || isLinkBroken;
     if (!isHeard) return { ...assume(member, false), isLinkBroken };
     const isStarved = mayBeStarved && (report !== undefined || isLinkBroken);
     const laggingOrCurrent = lags ? Intake.LAGGING : Intake.CURRENT;

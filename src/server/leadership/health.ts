@@ -150,6 +150,11 @@ export class Health {
     return this.#commits.stalledTicks * this.#options.tickMs;
   }
 
+  /** How often the link to a follower has been broken in this term, and has worked again. */
+  healedCount(id: NodeId): number {
+    return this.#followers.healedCount(id);
+  }
+
   /** Makes this member test its WAL and its links for the next moments; a leader asks all others too. */
   test(): void {
     this.#testingTicks = this.#options.electionTicks;

@@ -29,7 +29,8 @@ export interface OutgoingSnapshotDependencies {
   readonly backend: Backend;
   readonly holds: LogHolds;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
-  readonly testLink: (id: NodeId) => Promise<boolean>;
+  /** See `Health.healedCount`. */
+  readonly healedCount: (id: NodeId) => number;
   readonly logger: Logger;
   readonly node: Pick<RaftView, 'matchIndex'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
@@ -49,8 +50,6 @@ export class OutgoingSnapshots {
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
   #transfers = 0;
-  /** A link may also heal during an attempt that is lost already. */
-  readonly #brokenLinks = new Set<NodeId>();
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
 
@@ -63,7 +62,7 @@ export class OutgoingSnapshots {
    * once, in a later turn. So the transport's own report must not be passed to Raft.
    */
   send(message: Message): void {
-    const { reportSnapshot, logger, transport } = this.#dependencies;
+    const { reportSnapshot, logger } = this.#dependencies;
     const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT.value;
     if (isBusy || this.#dependencies.scope.isClosed) {
       // Report it later, because Raft is still processing its current step.
@@ -71,7 +70,7 @@ export class OutgoingSnapshots {
       return;
     }
     this.#transfers++;
-    const activeSinceMs = transport.activeSinceMs(message.to);
+    const isLinkRenewed = this.#watchLink(message.to);
     const sending = this.#send(message).then(
       () => true,
       (error: unknown) => {
@@ -85,11 +84,18 @@ export class OutgoingSnapshots {
       sending.then(async (succeeded) => {
         this.#transfers--;
         if (succeeded) this.#failures.delete(message.to);
-        else await this.#pause(message.to, activeSinceMs);
+        else await this.#pause(message.to, isLinkRenewed);
         this.#underWay.delete(message.to);
         reportSnapshot(message.to, succeeded);
       }),
     );
+  }
+
+  /** Tells later whether the member has reconnected since, or its link has healed. That may happen during an attempt that is lost already. */
+  #watchLink(id: NodeId): () => boolean {
+    const { transport, healedCount } = this.#dependencies;
+    const [sinceMs, count] = [transport.activeSinceMs(id), healedCount(id)];
+    return () => (transport.activeSinceMs(id) ?? sinceMs) !== sinceMs || healedCount(id) !== count;
   }
 
   #fits(id: NodeId): boolean {
@@ -102,33 +108,18 @@ export class OutgoingSnapshots {
     await Promise.all(this.#underWay.values());
   }
 
-  /** Raft sends no other snapshot to the member until the failure is reported. `activeSinceMs` is from before the attempt. */
-  async #pause(id: NodeId, activeSinceMs: number | undefined): Promise<void> {
+  /** Raft sends no other snapshot to the member until the failure is reported. */
+  async #pause(id: NodeId, isLinkRenewed: () => boolean): Promise<void> {
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
-    const { scope, transport } = this.#dependencies;
+    const { scope } = this.#dependencies;
     const hasFit = this.#fits(id);
-    const hasReconnected = (): boolean =>
-      (transport.activeSinceMs(id) ?? activeSinceMs) !== activeSinceMs;
-    const link = { isPaused: true, hasHealed: false };
-    void this.#watchLink(id, link).catch(() => {});
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
       await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
-      const mayWork = !hasFit || hasReconnected() || link.hasHealed;
-      if (scope.isClosed || (this.#fits(id) && mayWork)) break;
+      if (scope.isClosed || (this.#fits(id) && (!hasFit || isLinkRenewed()))) return;
     }
-    link.isPaused = false;
-  }
-
-  async #watchLink(id: NodeId, link: { isPaused: boolean; hasHealed: boolean }): Promise<void> {
-    const { scope, testLink } = this.#dependencies;
-    while (link.isPaused && !(await testLink(id))) {
-      this.#brokenLinks.add(id);
-      await scope.sleep(PAUSES.firstMs);
-    }
-    link.hasHealed = link.isPaused && this.#brokenLinks.delete(id);
   }
 
   async #checkTables(): Promise<void> {

@@ -7,7 +7,7 @@ import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { type Message, MessageType } from '../../../src/raft/index.js';
 import { Health } from '../../../src/server/leadership/health.js';
 import type { SimMachine } from '../../sim/member.js';
-import { key, serverOf, start } from '../sick-scene.js';
+import { key, SHORT_LOG, serverOf, start } from '../sick-scene.js';
 
 const LARGE_BYTES = 4000;
 const OF_LINKS = ['link_broken', 'no_commits', 'out_of_service'];
@@ -152,6 +152,21 @@ test('a member whose large messages do not reach the leader leaves service once'
   await load(40_000, () => serving().filter((each) => each === follower), LARGE_BYTES);
   assert.ok(serverOf(follower).isOutOfService);
   assert.equal(cluster.log.filter((line) => line.includes('is out of service')).length, 1);
+});
+
+test('a snapshot that a wrong MTU has kept back for minutes follows soon after the repair', async () => {
+  const { cluster, leader, follower, third, load } = await start(SHORT_LOG);
+  for (const { name } of [leader, third]) cluster.network.loseLarge(name, follower.name);
+  await load(3000, () => [leader], LARGE_BYTES);
+  const failureCount = () => cluster.log.filter((line) => line.includes('failed to send a')).length;
+  // The next pause would be more than a minute.
+  for (let seconds = 0; failureCount() < 7; seconds++) {
+    assert.ok(seconds < 600, 'no snapshot fails');
+    await cluster.run(1000);
+  }
+  cluster.network.healAll();
+  await cluster.run(15_000);
+  assert.equal(serverOf(follower).appliedIndex, serverOf(leader).appliedIndex);
 });
 
 test('a long interval between batches of the store does not keep a member with a hung disk in service', async () => {

@@ -51,13 +51,18 @@ async function createSender(test: TestContext) {
   const holds = new LogHolds(clock);
   const sent: OutgoingSnapshot[] = [];
   const reports: string[] = [];
-  const member = { matchIndex: 5, activeSinceMs: 0 as number | undefined, roomBytes: Infinity };
+  const member = {
+    matchIndex: 5,
+    activeSinceMs: 0 as number | undefined,
+    roomBytes: Infinity,
+    healedCount: 0,
+  };
   const outgoing = new OutgoingSnapshots({
     backend,
     scope: clock.scope,
     holds,
     formats: { takesFiles: async () => false },
-    testLink: async () => true,
+    healedCount: () => member.healedCount,
     node: { matchIndex: () => member.matchIndex },
     logger: silentLogger,
     transport: {
@@ -198,7 +203,7 @@ describe('a snapshot on its way out', () => {
     );
   });
 
-  it('is tried again when its receiver has reconnected, unless it cannot fit', async (test) => {
+  it('is tried again when its receiver has reconnected or its link has healed, unless it cannot fit', async (test) => {
     const { clock, holds, member, sent, reports, outgoing } = await createSender(test);
     /** Fails one attempt. The receiver changes during it, and again three seconds into the pause. */
     const pauseSeconds = async (during = {}, later = {}): Promise<number> => {
@@ -222,6 +227,8 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseSeconds(), 64, 'each connection ends only one pause');
     assert.equal(await pauseSeconds({ roomBytes: 0 }, { activeSinceMs: 3 }), 120);
     assert.equal(await pauseSeconds({}, { roomBytes: Infinity }), 4);
+    assert.equal(await pauseSeconds({}, { healedCount: 1 }), 4);
+    assert.equal(await pauseSeconds({ healedCount: 2 }), 1);
   });
 
   it('keeps the log behind it while it is sent, and then what the member does not have', async (test) => {
