@@ -10,9 +10,9 @@ import { PeerLink } from '../../src/server/peer-link.js';
 import { RaftDriver } from '../../src/server/replication/raft-driver.js';
 import { DatabaseSnapshot } from '../../src/server/snapshots/database-snapshot.js';
 import { Wal } from '../../src/storage/wal/index.js';
-import { SimTransport } from '../sim/network.js';
 import { instead } from '../sim/planted/plant.js';
 import { trap } from '../sim/planted/trap.js';
+import { SimTransport } from '../sim/transport.js';
 import { key, SHORT_LOG, serverOf, start } from './sick-scene.js';
 
 type Scene = Awaited<ReturnType<typeof start>>;

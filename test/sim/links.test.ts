@@ -7,7 +7,8 @@ import { parsePeerUrl } from '../../src/peer/peer-url.js';
 import { createMessage, EntryType, MessageType } from '../../src/raft/index.js';
 import { Dice } from '../support/dice.js';
 import { Life } from './life.js';
-import { ProcessNetwork, SimNetwork } from './network.js';
+import { SimNetwork } from './network.js';
+import { ProcessNetwork } from './process-network.js';
 import { Scheduler } from './scheduler.js';
 
 const [SMALL, LARGE] = [400, 4000];

@@ -4,7 +4,8 @@ import { ResizeError, resizeCluster } from '../../../src/server/membership/resiz
 import type { Dice } from '../../support/dice.js';
 import { Life } from '../life.js';
 import type { SimMachine } from '../member.js';
-import { ProcessNetwork, type SimNetwork } from '../network.js';
+import type { SimNetwork } from '../network.js';
+import { ProcessNetwork } from '../process-network.js';
 import type { Scheduler } from '../scheduler.js';
 
 const LOOK_MS = 500;
