@@ -326,8 +326,24 @@ export const BACKLOGS: Bias = {
   },
 };
 
+/** Events are sent in many turns, and progress requests arrive between two of them. */
+const BUSY_NOTIFIER: Bias = {
+  ...WATCHES,
+  steps: 2,
+  stepMs: [500, 1000],
+  writers: 8,
+  longestPauseMs: 5,
+  readers: ['second watcher', 'watches of parts', 'whole Watch API'],
+  limits: { 'notifier.MAX_REVISIONS_AT_WORK': 1, 'notifier.WORK_PER_TURN': 1 },
+};
+
 /** Themes that need several small limits at once, which chance seldom brings together. */
-export const SMALL_THEMES: readonly Bias[] = [LAGGING_WATCHERS, LEASE_CHECKPOINTS, BACKLOGS];
+export const SMALL_THEMES: readonly Bias[] = [
+  LAGGING_WATCHERS,
+  LEASE_CHECKPOINTS,
+  BACKLOGS,
+  BUSY_NOTIFIER,
+];
 
 /** Any of them may be the theme of a run. */
 export const THEMES: readonly Bias[] = [
