@@ -11,10 +11,12 @@
  * A long history continues in further items with the same key. If a key has changed since the
  * revision, the three numbers are already those of the change, whose record replaces them anyway.
  */
+
 import { knob } from '../../base/knob.js';
 import { MAX_VARINT_BYTES, writeVarint, writeVarint64 } from '../../base/varint.js';
 import { ProtoReader, WireError } from '../../proto/wire.js';
 import { KeyEntry } from '../key-index/key-entry.js';
+import { indexInChunk } from '../key-index/key-rows.js';
 import type { KeyTree } from '../key-index/key-tree.js';
 import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import { codeOf, sizeOf } from '../sized-code.js';
@@ -123,7 +125,7 @@ class ItemEncoder {
   #writeKey(row: number): number {
     const { rows } = this.#tree;
     const { keys } = rows.chunkOf(row);
-    const index = rows.indexOf(row);
+    const index = indexInChunk(row);
     const source = keys.bufferOf(index);
     const offset = keys.offsetOf(index);
     const length = keys.lengthOf(index);

@@ -13,6 +13,7 @@ import { ALL_CHANGES, KeyEntry, type LocatedRevision } from './key-entry.js';
 import {
   ADDRESS,
   CREATE_REVISION,
+  indexInChunk,
   MOD_REVISION,
   NUMBERS_PER_ROW,
   SIZED_CODE,
@@ -116,7 +117,7 @@ export class TreeCursor implements KeyCursor {
   private select(leaf: LeafNode, index: number): boolean {
     const row = leaf.rows[index] as number;
     const { numbers } = leaf.all.chunkOf(row);
-    const at = leaf.all.indexOf(row) * NUMBERS_PER_ROW;
+    const at = indexInChunk(row) * NUMBERS_PER_ROW;
     const modRevision = numbers[at + MOD_REVISION] as number;
     const isNewest =
       modRevision < this.revision ||

@@ -7,6 +7,7 @@ import { Histories, MAIN, SIZED } from './histories.js';
 import {
   ADDRESS,
   CREATE_REVISION,
+  indexInChunk,
   type KeyRows,
   MOD_REVISION,
   NUMBERS_PER_ROW,
@@ -40,7 +41,7 @@ export class KeyEntry {
 
   constructor(rows: KeyRows, row: number) {
     this.#chunk = rows.chunkOf(row);
-    this.#index = rows.indexOf(row);
+    this.#index = indexInChunk(row);
   }
 
   /** The number of the row. */

@@ -7,6 +7,7 @@ const CHUNK_SHIFT = knob('key-rows.CHUNK_SHIFT', 10, [5]);
 relate('a chunk has whole words of garbage bits', () => CHUNK_SHIFT.value >= 5);
 
 export const rowsPerChunk = (): number => 1 << CHUNK_SHIFT.value;
+export const indexInChunk = (row: number): number => row & (rowsPerChunk() - 1);
 
 /** Each row consists of these numbers, stored next to each other. */
 export const NUMBERS_PER_ROW = 5;
@@ -106,7 +107,7 @@ export class KeyRows {
   bytesDeletedAt(revision: number): number {
     let bytes = 0;
     for (let row = this.nextWithGarbage(0); row < this.#end; row = this.nextWithGarbage(row + 1)) {
-      const at = this.indexOf(row) * NUMBERS_PER_ROW + MOD_REVISION;
+      const at = indexInChunk(row) * NUMBERS_PER_ROW + MOD_REVISION;
       if (this.isLive(row) || this.chunkOf(row).numbers[at] !== revision) continue;
       bytes += BYTES_PER_ROW + this.keyLength(row) * BYTES_PER_KEY_BYTE;
     }
@@ -117,8 +118,8 @@ export class KeyRows {
   add(key: string): number {
     const row = this.#take(key.length);
     const { keys } = this.chunkOf(row);
-    const target = keys.bufferOf(this.indexOf(row));
-    const offset = keys.offsetOf(this.indexOf(row));
+    const target = keys.bufferOf(indexInChunk(row));
+    const offset = keys.offsetOf(indexInChunk(row));
     if (key.length > MAX_BYTEWISE_COPY_BYTES.value) target.write(key, offset, 'latin1');
     else for (let at = 0; at < key.length; at++) target[offset + at] = key.charCodeAt(at);
     return row;
@@ -128,8 +129,8 @@ export class KeyRows {
   addBytes(source: Buffer, lengthBytes: number): number {
     const row = this.#take(lengthBytes);
     const { keys } = this.chunkOf(row);
-    const target = keys.bufferOf(this.indexOf(row));
-    const offset = keys.offsetOf(this.indexOf(row));
+    const target = keys.bufferOf(indexInChunk(row));
+    const offset = keys.offsetOf(indexInChunk(row));
     if (lengthBytes > MAX_BYTEWISE_COPY_BYTES.value) source.copy(target, offset, 0, lengthBytes);
     else for (let at = 0; at < lengthBytes; at++) target[offset + at] = source[at] as number;
     return row;
@@ -142,11 +143,11 @@ export class KeyRows {
     }
     const { numbers, keys } = this.chunkOf(row);
     if (row === this.#firstFree) {
-      const at = this.indexOf(row) * NUMBERS_PER_ROW + ADDRESS;
+      const at = indexInChunk(row) * NUMBERS_PER_ROW + ADDRESS;
       this.#firstFree = (numbers[at] as number) | 0;
       numbers[at] = 0;
     }
-    keys.reserve(this.indexOf(row), keyBytes);
+    keys.reserve(indexInChunk(row), keyBytes);
     this.totals.rows++;
     this.totals.keyBytes += keyBytes;
     return row;
@@ -155,7 +156,7 @@ export class KeyRows {
   /** Frees a row that has neither older versions nor a lease. */
   remove(row: number): void {
     const chunk = this.chunkOf(row);
-    const index = this.indexOf(row);
+    const index = indexInChunk(row);
     this.totals.rows--;
     this.totals.keyBytes -= chunk.keys.lengthOf(index);
     chunk.keys.free(index);
@@ -169,27 +170,22 @@ export class KeyRows {
     return this.#chunks[row >>> CHUNK_SHIFT.value] as RowChunk;
   }
 
-  /** The position of a row in its chunk. */
-  indexOf(row: number): number {
-    return row & (rowsPerChunk() - 1);
-  }
-
   /** Whether the row's key exists at the newest revision. */
   isLive(row: number): boolean {
-    const at = this.indexOf(row) * NUMBERS_PER_ROW + VERSION;
+    const at = indexInChunk(row) * NUMBERS_PER_ROW + VERSION;
     return (this.chunkOf(row).numbers[at] as number) > 0;
   }
 
   /** The revision at which the row's key was last created or deleted. */
   turnoverRevision(row: number): number {
     const column = this.isLive(row) ? CREATE_REVISION : MOD_REVISION;
-    return this.chunkOf(row).numbers[this.indexOf(row) * NUMBERS_PER_ROW + column] as number;
+    return this.chunkOf(row).numbers[indexInChunk(row) * NUMBERS_PER_ROW + column] as number;
   }
 
   /** The first row from `first` on that has garbage; {@link length} if there is none. */
   nextWithGarbage(first: number): number {
     for (let row = first; row < this.#end; row = (row | 31) + 1) {
-      const word = this.chunkOf(row).garbage[this.indexOf(row) >>> 5] as number;
+      const word = this.chunkOf(row).garbage[indexInChunk(row) >>> 5] as number;
       const bits = word >>> (row & 31);
       if (bits !== 0) return row + 31 - Math.clz32(bits & -bits);
     }
@@ -199,7 +195,7 @@ export class KeyRows {
   /** A new string with the row's key; empty for a free row. */
   keyOf(row: number): string {
     const { keys } = this.chunkOf(row);
-    const index = this.indexOf(row);
+    const index = indexInChunk(row);
     const offset = keys.offsetOf(index);
     return keys.bufferOf(index).toString('latin1', offset, offset + keys.lengthOf(index));
   }
@@ -207,7 +203,7 @@ export class KeyRows {
   /** How many bytes the row's key and `key` have in common; the first `known` are not compared. */
   commonLength(row: number, key: string, known: number): number {
     const { keys } = this.chunkOf(row);
-    const index = this.indexOf(row);
+    const index = indexInChunk(row);
     const bytes = keys.bufferOf(index);
     const offset = keys.offsetOf(index);
     const end = Math.min(keys.lengthOf(index), key.length);
@@ -217,7 +213,7 @@ export class KeyRows {
   }
 
   keyLength(row: number): number {
-    return this.chunkOf(row).keys.lengthOf(this.indexOf(row));
+    return this.chunkOf(row).keys.lengthOf(indexInChunk(row));
   }
 
   hasKey(row: number, key: string): boolean {
@@ -237,11 +233,11 @@ export class KeyRows {
   sharedLength(row: number, other: number): number {
     const { keys } = this.chunkOf(row);
     const { keys: otherKeys } = this.chunkOf(other);
-    const bytes = keys.bufferOf(this.indexOf(row));
-    const otherBytes = otherKeys.bufferOf(this.indexOf(other));
-    const offset = keys.offsetOf(this.indexOf(row));
-    const otherOffset = otherKeys.offsetOf(this.indexOf(other));
-    const end = Math.min(keys.lengthOf(this.indexOf(row)), otherKeys.lengthOf(this.indexOf(other)));
+    const bytes = keys.bufferOf(indexInChunk(row));
+    const otherBytes = otherKeys.bufferOf(indexInChunk(other));
+    const offset = keys.offsetOf(indexInChunk(row));
+    const otherOffset = otherKeys.offsetOf(indexInChunk(other));
+    const end = Math.min(keys.lengthOf(indexInChunk(row)), otherKeys.lengthOf(indexInChunk(other)));
     let at = 0;
     while (at < end && bytes[offset + at] === otherBytes[otherOffset + at]) at++;
     return at;
@@ -256,7 +252,7 @@ export class KeyRows {
   /** -1 at the end of the key. */
   #byteAt(row: number, at: number): number {
     const { keys } = this.chunkOf(row);
-    const index = this.indexOf(row);
+    const index = indexInChunk(row);
     if (at === keys.lengthOf(index)) return -1;
     return keys.bufferOf(index)[keys.offsetOf(index) + at] as number;
   }

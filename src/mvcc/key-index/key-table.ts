@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { knob } from '../../base/knob.js';
-import type { KeyRows } from './key-rows.js';
+import { indexInChunk, type KeyRows } from './key-rows.js';
 
 /** The table has 2^9 parts, which grow separately, so that growing blocks the event loop only briefly. */
 const PARTS_BITS = knob('key-table.PARTS_BITS', 9, [1]);
@@ -36,7 +36,7 @@ export class KeyTable {
   /** Adds a row, whose key must not be in the table yet. */
   add(row: number): void {
     const { keys } = this.rows.chunkOf(row);
-    const index = this.rows.indexOf(row);
+    const index = indexInChunk(row);
     const bytes = keys.bufferOf(index);
     const offset = keys.offsetOf(index);
     let hash = SEED;
