@@ -2,8 +2,7 @@ import type { Lease } from '../../lease/index.js';
 import { LeaseGrantRequest, LeaseRevokeRequest } from '../../proto/generated/etcdserverpb.js';
 import { decodeInternalRequest, RequestKind } from '../../proto/internal-request.js';
 import { WireError } from '../../proto/wire.js';
-import type { RaftView } from '../../raft/index.js';
-import { EntryType } from '../../raft/index.js';
+import { EntryType, type RaftView } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 
 export interface PendingRevocationsDependencies {

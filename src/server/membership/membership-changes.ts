@@ -10,8 +10,7 @@ import {
   memberId,
   parseMemberUrls,
 } from '../../membership/index.js';
-import type { RaftView } from '../../raft/index.js';
-import { isLocalTarget } from '../../raft/index.js';
+import { isLocalTarget, type RaftView } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Leadership } from '../leadership/leadership.js';
 import type { MemberMetrics } from '../metrics.js';

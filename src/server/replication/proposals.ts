@@ -8,8 +8,7 @@ import {
   type Requester,
   RequestKind,
 } from '../../proto/internal-request.js';
-import type { RaftView } from '../../raft/index.js';
-import { ProposalDroppedError, RaftInvariantError } from '../../raft/index.js';
+import { ProposalDroppedError, RaftInvariantError, type RaftView } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { ApplyResult } from '../kv/results.js';
 import type { MemberMetrics } from '../metrics.js';

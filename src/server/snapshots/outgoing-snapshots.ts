@@ -3,8 +3,13 @@ import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, type Scope } from '../../base/scope.js';
 import type { RaftTransport } from '../../peer/index.js';
-import type { RaftView } from '../../raft/index.js';
-import { formatNodeId, type Message, type NodeId, type Snapshot } from '../../raft/index.js';
+import {
+  formatNodeId,
+  type Message,
+  type NodeId,
+  type RaftView,
+  type Snapshot,
+} from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
