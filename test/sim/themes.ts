@@ -334,6 +334,7 @@ const BUSY_NOTIFIER: Bias = {
   writers: 8,
   longestPauseMs: 5,
   readers: ['second watcher', 'watches of parts', 'whole Watch API'],
+  server: { compactionBatchLimit: 1000 },
   limits: { 'notifier.MAX_REVISIONS_AT_WORK': 1, 'notifier.WORK_PER_TURN': 1 },
 };
 
