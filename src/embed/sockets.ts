@@ -3,13 +3,14 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Config, ListenUrl } from '../config/index.js';
 import { ofFreeSpace } from '../findings/index.js';
-import { answerWithoutRoom } from '../http/index.js';
+import { Access, answerWithoutRoom } from '../http/index.js';
 import type { StartActivity } from '../server/index.js';
 import type { FullDisk, Restarts } from '../start/index.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { ConnectionBudget } from './connection-budget.js';
 import { Listeners, type ServedAddress } from './listeners.js';
+import { httpOptions } from './server-options.js';
 import { acceptTls, checkMetricsUrls, type TlsSide } from './tls.js';
 import { checkWebUiUrls, openWebUi } from './web-ui.js';
 
@@ -90,10 +91,15 @@ export async function outOfServiceUntilRoom(
   const known = { detail: (hadNoAuth && full) || '', lastMembers, initialNames };
   const handler: RequestListener = (request, response) =>
     answerWithoutRoom(request, response, known);
+  const access = new Access(httpOptions(config), dependencies);
+  const ofClients: RequestListener = (request, response) => {
+    if (access.admit(request, response)) handler(request, response);
+    else request.resume();
+  };
   const sockets = await bindAll({ ...config, listenPeerUrls: [] }, dependencies);
   try {
     for (const listeners of [sockets.clients, sockets.httpClients])
-      listeners.follow(OUT, { handler });
+      listeners.follow(OUT, { handler: ofClients });
     sockets.metrics.follow(OUT, { handler: answerWithoutRoom });
     if (config.listenUiUrls.length > 0)
       sockets.webUi.serveHttp(await openWebUi(config, { ...dependencies, metrics: handler }));

@@ -1,4 +1,4 @@
-export { hostOf } from './access.js';
+export { Access, hostOf } from './access.js';
 export { sendText } from './answers.js';
 export { GATEWAY_PREFIX, Gateway } from './gateway/gateway.js';
 export { MemberHttp, type MemberHttpOptions } from './handler.js';

@@ -151,13 +151,14 @@ export class ClusterQueries {
     return text === undefined ? undefined : decodeRoomReport(text);
   }
 
-  /** Resolves if a large message passes to the member and back. One that does not know the test proves only the way there. */
+  /** Resolves if a large message passes to the member and back. A member or proxy that refuses the test proves only the way there. */
   async testLink(urls: readonly string[]): Promise<{ canStore: boolean }> {
     const body = linkTestBody();
     const ask = async (url: string): Promise<{ canStore: boolean }> => {
       const request = { method: 'POST', path: LINK_PATH, body, reuseConnection: true } as const;
       const answer = await this.exchange(url, request);
-      return { canStore: answer.status === 404 || expectOk(answer).body[0] === 1 };
+      const isRefused = answer.status >= 400 && answer.status < 500;
+      return { canStore: isRefused || expectOk(answer).body[0] === 1 };
     };
     return await Promise.any(urls.map(ask));
   }

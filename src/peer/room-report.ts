@@ -15,6 +15,8 @@ export interface RoomReport {
   readonly isOutOfService: boolean;
   /** It is out of service, but not for lack of room. */
   readonly isSlow: boolean;
+  /** The name of that cause. kvorum 0.5 knows only a slow disk. */
+  readonly cause?: string | undefined;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;
   /** It falls behind because puts come faster than it frees its dead records. */
@@ -34,7 +36,9 @@ export function decodeRoomReport(text: string): RoomReport {
   const isSlow = fields.get('isSlow') === true;
   const refusesPuts = fields.get('refusesPuts') === true;
   const asksToWait = fields.get('asksToWait') === true;
-  if (state !== undefined && typeof appliedIndex === 'number' && typeof snapshotBytes === 'number')
-    return { state, appliedIndex, snapshotBytes, isOutOfService, isSlow, refusesPuts, asksToWait };
-  throw new PeerRequestError('not a report about disks');
+  const cause = fields.get('cause');
+  if (state === undefined || typeof appliedIndex !== 'number' || typeof snapshotBytes !== 'number')
+    throw new PeerRequestError('not a report about disks');
+  const service = { isOutOfService, isSlow, ...(typeof cause === 'string' && { cause }) };
+  return { state, appliedIndex, snapshotBytes, ...service, refusesPuts, asksToWait };
 }

@@ -22,7 +22,7 @@ export interface BacklogDependencies {
   readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedShare'>;
   readonly disk: Pick<DiskMonitor, 'hangs' | 'isBusy'>;
   readonly health: Pick<Health, 'storedIndex' | 'servedIndex' | 'isCutOff'>;
-  readonly service: Pick<ServiceState, 'report' | 'tick'>;
+  readonly service: Pick<ServiceState, 'report' | 'tick' | 'noQuorumMs'>;
   readonly driver: Pick<RaftDriver, 'node' | 'lastIndex' | 'aheadShare'>;
 }
 
@@ -75,6 +75,7 @@ export class Backlog {
     const { tickMs, timeoutMs } = this.#options;
     const cutOffTicks = this.#cutOffTicks + (isCutOff ? Number(hasQuorum) : -RECOVERY_PACE);
     this.#cutOffTicks = Math.max(0, Math.min(cutOffTicks, Math.ceil(timeoutMs / tickMs)));
+    if (service.noQuorumMs >= timeoutMs) this.#cutOffTicks = 0;
     service.report('link', this.#fitness(this.#cutOffTicks, this.#cutOffTicks > 0));
   }
 

@@ -265,7 +265,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const told = this.health.of(id)?.outOfServiceCause;
     if (told) return causeNamed(told);
     const report = this.#peerRooms.all.find((other) => other.id === id && other.isOutOfService);
-    return report && (report.isSlow ? 'slow' : 'full');
+    return report && (report.isSlow ? causeNamed(report.cause) : 'full');
   }
 
   /** Whether another voter's disk is full, and this member's is not. */

@@ -23,8 +23,8 @@ const CAUSES = {
 export type ServiceCause = keyof typeof CAUSES;
 const IN_ORDER = Object.keys(CAUSES) as ServiceCause[];
 
-/** A later version may report a cause that this one does not know. */
-export const causeNamed = (name: string): ServiceCause =>
+/** kvorum 0.5 names none, and a later version may name one that this one does not know. */
+export const causeNamed = (name: string | undefined): ServiceCause =>
   IN_ORDER.find((cause) => cause === name) ?? 'slow';
 
 /** A member that is `unwell` neither leaves nor returns. */
@@ -79,6 +79,11 @@ export class ServiceState {
   /** Calls back at each later change. */
   onChange(listener: (phase: ServicePhase) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** For how long it has known of no quorum that serves without it; infinite while it leads. */
+  get noQuorumMs(): number {
+    return this.#noQuorumMs;
   }
 
   /** Each cause has one owner, who reports at each check: `SpaceMonitor` or `Backlog`. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, rmSync, statfsSync, statSync } from 'node:fs';
+import { get } from 'node:http';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -254,6 +255,25 @@ test('the others say why a member cannot open its data, until it stops', async (
   await full.kill();
   await neverServes;
   assert.match(await leaderSays(/m3 \(not reached\)/), /Start them/);
+});
+
+test('--host-whitelist holds while its data is closed', async (context) => {
+  const subject = await start(context, ['--host-whitelist=127.0.0.1']);
+  if (subject === undefined) return;
+  const { full, url } = subject;
+  await full.kill();
+  subject.leaveFree(0);
+  const neverServes = assert.rejects(full.start());
+  await waitUntil('the closed data', async () =>
+    /cannot open its data/.test(await subject.ask('/findings')),
+  );
+  const [answer] = await once(
+    get(`${url}/findings`, { headers: { host: 'other.example' } }),
+    'response',
+  );
+  assert.equal(answer.resume().statusCode, 421);
+  await full.kill();
+  await neverServes;
 });
 
 test('they do so too with certificates as under kubeadm', async (context) => {

@@ -154,6 +154,16 @@ describe('cluster queries', { timeout: 20_000 }, () => {
     return { queries, url: `http://127.0.0.1:${address.port}` };
   }
 
+  test('a link counts as broken if a proxy cannot pass its test on, but not if it refuses the route', async (t) => {
+    let status = 403;
+    const { queries, url } = await querying(t, (request, response) => {
+      request.resume().on('end', () => response.writeHead(status).end());
+    });
+    assert.deepEqual(await queries.testLink([url]), { canStore: true });
+    status = 502;
+    await assert.rejects(queries.testLink([url]));
+  });
+
   /** The recorded answer to `request`. */
   function recordedAnswer(request: string): string {
     for (const { exchanges } of connections) {

@@ -40,7 +40,7 @@ export function chooseLeader(situation: Situation): Choice | undefined {
   if (leader === undefined) return undefined;
   const prospects = new Prospects(situation, leader);
   const choices = situation.members.flatMap((member) => {
-    // A successor takes no more entries while uncommitted ones fill its memory.
+    // It may miss the end of the log because of its link, or because the leader's uncommitted entries fill its memory.
     const mayLack = member.intake !== Intake.CURRENT || leader.wal === WalSpeed.TOO_SLOW;
     const isForced = mayLack && !prospects.commits(leader);
     const isElectable = prospects.isElectable(member, isForced);

@@ -15,6 +15,8 @@ export interface FollowersDependencies {
 
 interface Follower {
   report: MemberHealth | undefined;
+  /** Since this tick its responses have come without a report. */
+  unreportedSinceTick: number;
   silentTicks: number;
   partialBytes: number;
   readonly acknowledgement: Wait;
@@ -42,7 +44,12 @@ export class Followers {
     const follower = this.#followers.get(id);
     if (follower === undefined) return;
     follower.silentTicks = 0;
-    follower.report = report ?? follower.report;
+    follower.unreportedSinceTick = report
+      ? Infinity
+      : Math.min(follower.unreportedSinceTick, this.#ticks);
+    // Only one response in each tick has a report. If none has, the member runs an older version now.
+    const isOutdated = this.#ticks - follower.unreportedSinceTick > this.#electionTicks;
+    if (report !== undefined || isOutdated) follower.report = report;
   }
 
   /** A new leader has heard nobody yet, so it doubts nobody. */
@@ -67,6 +74,7 @@ export class Followers {
     const partialBytes = peers.partialBytesFrom(id);
     const follower = this.#followers.get(id) ?? {
       report: undefined,
+      unreportedSinceTick: Infinity,
       silentTicks: Infinity,
       partialBytes,
       acknowledgement: new Wait(),

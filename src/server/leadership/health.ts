@@ -75,6 +75,8 @@ export class Health {
   /** The members whose next heartbeat or response gets a report. */
   #due = new Set<NodeId>();
   #term = 0;
+  /** In this term. */
+  #followedTicks = 0;
   /** The leader's last one in this term. Undefined under an etcd or a kvorum up to 0.5.0. */
   #report: HealthReport | undefined;
   #encodedReport: Uint8Array = Buffer.alloc(0);
@@ -92,8 +94,9 @@ export class Health {
     this.#followers = this.#newFollowers();
   }
 
-  get hasReports(): boolean {
-    return this.#report !== undefined;
+  /** Its leader is an etcd or a kvorum up to 0.5.0. A new leader of a later version has sent a report within two ticks. */
+  get lacksReports(): boolean {
+    return this.#report === undefined && this.#followedTicks > this.#patienceTicks;
   }
 
   /** All members, as far as this one knows. Of the others, a leader that sends no reports hears those that `isHeard` says. */
@@ -209,9 +212,13 @@ export class Health {
   #noteTerm(term = this.#dependencies.driver.node.term): void {
     if (term <= this.#term) return;
     this.#term = term;
+    this.#followedTicks = 0;
     this.#report = undefined;
     this.#followers = this.#newFollowers();
     this.#due.clear();
+    // A test would delay the vote.
+    this.#testingTicks = 0;
+    this.#walTestingTicks = 0;
   }
 
   #newFollowers(): Followers {
@@ -253,6 +260,7 @@ export class Health {
     const { driver, peers } = this.#dependencies;
     const { leader, lastIndex, committedIndex, knownCommitIndex } = driver.node;
     const { lastTerm } = driver;
+    this.#followedTicks++;
     const { logTerm = 0, logIndex = 0, priority = 0 } = this.#told(leader) ?? {};
     const isShorter = lastTerm < logTerm || (lastTerm === logTerm && lastIndex < logIndex);
     const hasWork =
@@ -265,12 +273,13 @@ export class Health {
     if (priority > this.#options.priority) this.#ledMs = -Infinity;
   }
 
-  /** A full disk keeps its reserve for a vote, and during an election a test would delay the vote. */
+  /** A member that has lost its leader tests its WAL only when it is asked. A full disk keeps its reserve for a vote. */
   #runTests(): void {
     const { cluster, driver, disk, space } = this.#dependencies;
     const { isLeader, leader } = driver.node;
-    const testsWal = this.#walTestingTicks > 0 || disk.health.wal === WalSpeed.TOO_SLOW;
-    if (testsWal && leader !== NO_NODE && space.roomState !== 'full') disk.testWal();
+    const mayHaveRecovered = disk.health.wal === WalSpeed.TOO_SLOW && leader !== NO_NODE;
+    if ((this.#walTestingTicks > 0 || mayHaveRecovered) && space.roomState !== 'full')
+      disk.testWal();
     const isInDoubt = ({ id }: Member): boolean => {
       if (isLeader) return this.#followers.isInDoubt(id) && this.#isConnected(id);
       // Entries show whether the leader's link works, but not whether the leader can be dialed.

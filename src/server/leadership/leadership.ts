@@ -41,9 +41,9 @@ export interface LeadershipDependencies {
   readonly cluster: Pick<Cluster, 'member' | 'votingMembers' | 'quorumSize'>;
   readonly driver: Pick<RaftDriver, 'transferLeader'>;
   readonly node: Pick<RaftView, 'isLeader' | 'leader' | 'leadsAlone' | 'hasStandIn'>;
-  readonly health: Pick<Health, 'members' | 'hasReports' | 'test'>;
+  readonly health: Pick<Health, 'members' | 'lacksReports' | 'test'>;
   readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
-  readonly queries: Pick<ClusterQueries, 'fact'>;
+  readonly queries: Pick<ClusterQueries, 'fact' | 'testLink'>;
 }
 
 /**
@@ -84,7 +84,7 @@ export class Leadership {
     this.#betterTicks = choice === undefined ? 0 : this.#betterTicks + 1;
     const isOwnTrouble = choice?.reason === 'disk' || choice?.reason === 'space';
     if (choice && (isOwnTrouble || this.#betterTicks > this.#options.electionTicks))
-      this.#handOver(choice);
+      void this.#handOver(choice);
   }
 
   /**
@@ -153,15 +153,32 @@ export class Leadership {
     const { cluster, node, health, queries } = this.#dependencies;
     const { leader } = node;
     const urls = cluster.member(leader)?.peerUrls;
-    if (urls === undefined || node.isLeader || health.hasReports) return;
+    const mayClaim = (): boolean => node.leader === leader && health.lacksReports && this.#isFree;
+    if (urls === undefined || !mayClaim()) return;
     const facts = [queries.fact(urls, 'leaderPriority'), queries.fact(urls, 'reachable')] as const;
     const [priority = 0, reachable] = await Promise.all(facts).catch(() => [Infinity] as const);
-    if (priority >= this.#options.priority || node.leader !== leader || !this.#isFree) return;
+    if (priority >= this.#options.priority || !mayClaim()) return;
     const withPriority = (member: MemberHealth): MemberHealth =>
       member.id === leader ? { ...member, priority } : member;
     const all = health.members((id) => id === leader || reachable?.includes(id) !== false);
     const choice = this.#choose({ members: all.map(withPriority) });
-    if (choice?.id === this.#options.memberId) this.#handOver(choice);
+    if (choice?.id !== this.#options.memberId) return;
+    if (!(await this.#reachesAll(choice.id)) || !mayClaim()) return;
+    const before = this.#recent;
+    await this.#handOver(choice);
+    // The pause must not keep it from giving the leadership up again.
+    if (node.isLeader) this.#recent = before;
+  }
+
+  /** Whether large messages pass to all voters that this member is connected with. */
+  async #reachesAll(ownId: bigint): Promise<boolean> {
+    const { cluster, health, queries } = this.#dependencies;
+    const { connected = [] } = health.members().find(({ id }) => id === ownId) ?? {};
+    const voters = cluster.votingMembers().filter(({ id }) => connected.includes(id));
+    const tests = await Promise.allSettled(
+      voters.map(({ peerUrls }) => queries.testLink(peerUrls)),
+    );
+    return tests.every(({ status }) => status === 'fulfilled');
   }
 
   get #isFree(): boolean {
@@ -188,7 +205,7 @@ export class Leadership {
     });
   }
 
-  #handOver(choice: Choice): void {
+  async #handOver(choice: Choice): Promise<void> {
     const { scope, logger } = this.#dependencies;
     const firstMs = PAUSES.first * this.#electionTimeoutMs;
     const longestMs = PAUSES.longest * this.#electionTimeoutMs;
@@ -199,7 +216,7 @@ export class Leadership {
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
-    this.#transfer(choice, 2 * this.#electionTimeoutMs).catch((error: unknown) => {
+    await this.#transfer(choice, 2 * this.#electionTimeoutMs).catch((error: unknown) => {
       if (!scope.isClosed)
         logger.warn('leadership transfer failed', { ...fields, error: errorText(error) });
     });

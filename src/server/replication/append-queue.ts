@@ -7,6 +7,7 @@ import {
   type MemoryStorage,
   type Message,
   NO_LIMIT,
+  NO_NODE,
   type NodeId,
   type Snapshot,
 } from '../../raft/index.js';
@@ -74,6 +75,8 @@ export class AppendQueue {
   readonly #durable: DurableLog;
   /** Appends that the WAL has not confirmed yet. */
   #writingCount = 0;
+  /** The last term whose vote was given to the WAL, and the last whose vote is durable. */
+  readonly #voteTerms = { written: 0, durable: 0 };
   /** Responses of the appends that the last sync has made durable. */
   #due: Message[] = [];
   #installing: Promise<void> | undefined;
@@ -108,6 +111,10 @@ export class AppendQueue {
   /** Whether the WAL and the storage have been given all entries. */
   get isEmpty(): boolean {
     return this.#messages.length === 0;
+  }
+
+  get isWritingVote(): boolean {
+    return this.#voteTerms.durable < this.#voteTerms.written;
   }
 
   /** Whether a further write would have to wait. */
@@ -158,6 +165,8 @@ export class AppendQueue {
     this.#storage.append(entries);
     this.#unapplied.add(entries);
     this.#writingCount++;
+    const voteTerm = message.vote === NO_NODE ? this.#voteTerms.written : message.term;
+    this.#voteTerms.written = voteTerm;
     this.#wal.append(hardState, entries, (error) => {
       if (error !== null) {
         this.#driver.fail(error);
@@ -165,6 +174,7 @@ export class AppendQueue {
         return;
       }
       if (entries.length > 0) this.#durable.end();
+      this.#voteTerms.durable = voteTerm;
       this.#written(message.responses);
       this.#pump();
     });

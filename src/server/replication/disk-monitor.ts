@@ -11,6 +11,8 @@ const MIN_STORE_HUNG_MS = 5000;
 /** In election timeouts: for how long a slow write is remembered, and the shortest pause between two tests. */
 const STALL_MEMORY = 10;
 const TEST_PAUSE = 1 / 4;
+/** The pause grows by so many times the length of the last test. Otherwise votes would wait behind tests on a slow disk. */
+const PAUSE_PER_TEST_TIME = 3;
 /** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
 const LAST_WRITE_MS = 5000;
 const LAST_WRITE_CHECK_MS = 250;
@@ -140,9 +142,10 @@ export class DiskMonitor {
       const leastTicks = TEST_PAUSE * electionTicks;
       this.#isTesting = false;
       this.#isWalTooSlow = this.#hungTick > startTick || error !== null;
-      // A slow disk is left alone for most of the time, or votes would wait behind tests. One that has hung may be well again.
+      // A disk that has hung may be well again, so it is tested again at once.
       const hasHung = tookTicks > 2 * electionTicks;
-      this.#nextTestTick = this.#ticks + (hasHung ? 0 : leastTicks + 3 * tookTicks);
+      this.#nextTestTick =
+        this.#ticks + (hasHung ? 0 : leastTicks + PAUSE_PER_TEST_TIME * tookTicks);
       // A test counts until the next is overdue, so that disks which hang together are not mistaken for better ones.
       this.#provenUntilTick = this.#nextTestTick + tookTicks + leastTicks;
     });

@@ -10,6 +10,7 @@ import {
   type MemoryStorage,
   type Message,
   MessageType,
+  NO_NODE,
   type NodeId,
   PeerNotFoundError,
   ProposalDroppedError,
@@ -132,7 +133,8 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   start(): void {
     this.#cancelTicks = this.#clock.setInterval(() => {
-      this.#node.tick();
+      // As in etcd, the time that a vote waits for the disk does not count toward the next election.
+      if (this.leader !== NO_NODE || !this.#appends.isWritingVote) this.#node.tick();
       this.#retryAdmission();
       this.process();
     }, this.#options.tickMs);

@@ -69,6 +69,7 @@ export class SpaceMonitor {
       snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
       isOutOfService: service.isOut,
       isSlow: service.isOut && service.cause !== 'full',
+      cause: service.cause,
       refusesPuts: this.#standing.isAlarmOverdue,
       asksToWait: this.#standing.asksToWait && !service.isOut,
     };

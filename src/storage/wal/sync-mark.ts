@@ -137,7 +137,10 @@ export class SyncMarkWriter {
     return this.#enqueue(true);
   }
 
-  /** Like {@link sync}, but waits no longer than the mark may lag. On a slow disk, a second sync would lose the election. */
+  /**
+   * Like {@link sync}, but waits no longer than the mark may lag. On a slow disk, a second sync would lose the election.
+   * If two are pending already, the later one writes this vote's mark too, and nothing is waited for.
+   */
   syncForVote(): Promise<void> {
     if (this.#voteSyncCount >= 2) return Promise.resolve();
     this.#voteSyncCount++;

@@ -52,11 +52,11 @@ function createLeadership(
       driver: { transferLeader: (transferee) => void raft.transferees.push(transferee) },
       health: {
         members: () => members.map(healthOf),
-        hasReports: true,
+        lacksReports: false,
         test: () => void raft.testCount++,
       },
       room: { decision: { betterOff: [] } },
-      queries: { fact: () => assert.fail('nobody has a priority') },
+      queries: { fact: () => assert.fail('nobody has a priority'), testLink: () => assert.fail() },
     },
   );
   clock.setInterval(() => leadership.tick(), 100);

@@ -1,6 +1,6 @@
 /** `--leader-priority`, in virtual time. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, test } from 'node:test';
 import { MessageType } from '../../../src/raft/index.js';
 import { Health } from '../../../src/server/leadership/health.js';
 import { RaftDriver } from '../../../src/server/replication/raft-driver.js';
@@ -61,6 +61,24 @@ for (const sendsReports of [true, false]) {
       assert.equal(transferCount(), 4);
     });
 
+    it('does not take over while its large messages are lost', async (context) => {
+      const { cluster, transferCount } = await startPreferred(context, (scene) => {
+        for (const { name } of [scene.leader, scene.third])
+          scene.cluster.network.loseLarge(scene.follower.name, name);
+      });
+      await cluster.run(30_000);
+      assert.equal(transferCount(), 0);
+    });
+
+    it('hands over without a pause if it commits nothing right after it has taken over', async (context) => {
+      const { cluster, follower, leader, third, leads, load } = await startPreferred(context);
+      await cluster.until(leads);
+      for (const { name } of [leader, third]) cluster.network.loseLarge(follower.name, name);
+      context.mock.restoreAll();
+      assert.ok((await load(1000, () => [third], 4000)).longestMs < 4000);
+      assert.ok(!leads());
+    });
+
     it('leaves a member that it does not reach its leader, unless that has lost it too', async (context) => {
       const { cluster, third, leads } = await startPreferred(
         context,
@@ -74,3 +92,20 @@ for (const sendsReports of [true, false]) {
     });
   });
 }
+
+test('a member with a priority does not take a new leader for one that sends no reports', async () => {
+  const { cluster, leader, follower, third } = await start();
+  follower.configure({ leaderPriority: 5 });
+  follower.kill();
+  follower.start();
+  const asked: string[] = [];
+  cluster.onLine = (machine, line) => {
+    if (machine === follower && line.startsWith('transferring')) asked.push(line);
+  };
+  for (let count = 0; count < 200; count++) {
+    const [from, to] = count % 2 === 0 ? [leader, third] : [third, leader];
+    serverOf(from).raft.driver.transferLeader(serverOf(to).memberId);
+    await cluster.run(70);
+  }
+  assert.deepEqual(asked, []);
+});

@@ -179,3 +179,53 @@ test('a long interval between batches of the store does not keep a member with a
   await load(8000, () => [third], 1000);
   assert.ok(serverOf(follower).isOutOfService);
 });
+
+test('a member whose link was bad, and then cut, stays in service when all is repaired', async () => {
+  for (const seed of [1, 2, 3]) {
+    const { cluster, leader, follower, third, load } = await start({}, { seed });
+    for (const { name } of [leader, third]) cluster.network.silence(follower.name, name);
+    await load(10_000, () => [leader]);
+    for (const { name } of [leader, third]) cluster.network.cutSilently(follower.name, name);
+    await load(12_000, () => [leader]);
+    cluster.network.healAll();
+    await load(5000, () => [leader]);
+    assert.equal(cluster.log.filter((line) => line.includes('is out of service')).length, 1);
+  }
+});
+
+test('the last report of a member does not outlast its rollback to a version without reports', async (context) => {
+  const { cluster, leader, follower, third, load, wrongMtu, serving } = await startWatched();
+  const { memberId } = serverOf(follower);
+  wrongMtu(follower, leader, third);
+  await load(10_000, () => [third], LARGE_BYTES);
+  assert.ok(serverOf(leader).raft.isOutOfService(memberId));
+  const { sending } = Health.prototype;
+  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
+    return message.from === memberId ? message : sending.call(this, message);
+  });
+  cluster.network.healAll();
+  await cluster.until(() => serving().includes(follower));
+  await cluster.run(2000);
+  assert.ok(!serverOf(leader).raft.isOutOfService(memberId));
+});
+
+test('under a leader that sends no reports, the others do not blame the disk for a bad link', async (context) => {
+  context.mock.method(Health.prototype, 'sending', (message: Message) => message);
+  const { leader, follower, third, load, wrongMtu } = await startWatched();
+  wrongMtu(follower, leader, third);
+  await load(12_000, () => [third], LARGE_BYTES);
+  assert.equal(serverOf(third).raft.outOfServiceCause(serverOf(follower).memberId), 'link');
+});
+
+test('a vote that waits long for its disk starts no further election', async () => {
+  for (const seed of [1, 2, 3]) {
+    const { cluster, leader, follower } = await start({}, { seed });
+    const { term } = serverOf(leader);
+    for (const { disk } of cluster.machines) disk.flushMs = 900;
+    // The votes wait behind a test of the WAL.
+    for (const machine of cluster.machines) serverOf(machine).raft.health.test();
+    serverOf(leader).raft.driver.transferLeader(serverOf(follower).memberId);
+    await cluster.run(6000);
+    assert.deepEqual([serverOf(follower).isLeader, serverOf(follower).term], [true, term + 1]);
+  }
+});

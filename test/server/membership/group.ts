@@ -103,9 +103,12 @@ class GroupMember {
         cluster,
         driver,
         node,
-        health: { members, hasReports: false, test() {} },
+        health: { members, lacksReports: true, test() {} },
         room: { decision: { betterOff: [] } },
-        queries: { fact: () => Promise.reject(new Error('nobody has a priority')) },
+        queries: {
+          fact: () => Promise.reject(new Error('nobody has a priority')),
+          testLink: () => Promise.reject(new Error('unused')),
+        },
       },
     );
     this.changes = new MembershipChanges(

@@ -49,6 +49,21 @@ export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
     [{ kind: 'wrong MTU', links: between(0, [1, 2]) }],
     { loadAt: 'leader' },
   ),
+  'a leader with a hung disk is replaced with the vote of a member that it does not reach': scene(
+    3,
+    [
+      { kind: 'cut', links: from(0, [2]) },
+      { kind: 'disks', members: [0], flushMs: Infinity },
+    ],
+  ),
+  'a leader with a wrong MTU is replaced with the vote of a member that it does not reach': scene(
+    3,
+    [
+      { kind: 'cut', links: from(0, [1]) },
+      { kind: 'wrong MTU', links: between(0, [2]) },
+    ],
+    { loadAt: 'leader' },
+  ),
   'one of two members goes on with the witness when the MTU between them is wrong': scene(2, [
     { kind: 'wrong MTU', links: between(0, [1]) },
   ]),
