@@ -99,6 +99,8 @@ export const SECTIONS: Readonly<Record<BenchmarkName, Section>> = {
       'leader-300ms': SLOW_DISK,
       'leader-killed': LOST_LEADER,
       'leader-loses-power': LOST_LEADER,
+      'link-cut': LOST_LEADER,
+      'leader-wrong-mtu': [...LOST_LEADER, 'sickFailures', 'sickCalls'],
     },
   },
   'hung-disk': {

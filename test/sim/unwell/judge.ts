@@ -62,8 +62,11 @@ function* sparedMembersFailNoCall({ plan, calls }: Case): Generator<string> {
     yield* failures(at(calls, member), `at ${member}, whose links to a quorum work`);
 }
 
-function* leadershipSettles({ elections }: Case): Generator<string> {
-  const moves = elections.filter(({ leader }, at) => leader !== (elections[at - 1]?.leader ?? 0));
+function* leadershipSettles({ elections, oracle }: Case): Generator<string> {
+  const moves = elections.filter(
+    ({ leader, followsTransfer }, at) =>
+      leader !== (elections[at - 1]?.leader ?? 0) && (followsTransfer || oracle.couldAnyStay),
+  );
   if (moves.length > MOST_MOVES) yield `the leadership moves ${moves.length} times: ${list(moves)}`;
 }
 

@@ -50,6 +50,13 @@ export class Oracle {
     return this.members.some((member) => this.couldLead(member));
   }
 
+  /** Whether a quorum keeps answering the heartbeats of some member. If not, Raft deposes each leader, in etcd too. */
+  get couldAnyStay(): boolean {
+    const hearersOf = (leader: number): number[] =>
+      this.members.filter((member) => this.#answersHeartbeats(member, leader));
+    return this.members.some((leader) => hearersOf(leader).length >= this.quorum);
+  }
+
   /** Whether a quorum hears the first leader, and no other member could be elected and commit, even with luck. */
   get isFirstLeaderBest(): boolean {
     // The witness confirms no reads for a leader that it does not list alone.

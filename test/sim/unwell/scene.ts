@@ -58,6 +58,8 @@ export interface Look {
 export interface Election {
   readonly atMs: number;
   readonly leader: number;
+  /** A member has begun a transfer since the election before. */
+  readonly followsTransfer: boolean;
 }
 
 export interface Observations {
@@ -80,6 +82,7 @@ export class Scene {
   readonly #originMs: number;
   #term: number;
   #openCalls = 0;
+  #hasTransferred = false;
 
   private constructor(plan: Plan, cluster: SimCluster, machines: readonly SimMachine[]) {
     this.#plan = plan;
@@ -87,6 +90,11 @@ export class Scene {
     this.machines = machines;
     this.#originMs = cluster.scheduler.nowMs;
     this.#term = this.machine(0).server?.term ?? 0;
+    const { onLine } = cluster;
+    cluster.onLine = (machine, text) => {
+      this.#hasTransferred ||= text === 'leadership transfer starting';
+      onLine(machine, text);
+    };
   }
 
   /** A cluster that serves, without faults yet. */
@@ -202,7 +210,8 @@ export class Scene {
       for (const [leader, { server }] of this.machines.entries()) {
         if (!server?.isLeader || server.term <= this.#term) continue;
         this.#term = server.term;
-        this.elections.push({ atMs: this.nowMs, leader });
+        this.elections.push({ atMs: this.nowMs, leader, followsTransfer: this.#hasTransferred });
+        this.#hasTransferred = false;
       }
       return isDone();
     });
