@@ -94,7 +94,7 @@ export class Health {
     this.#followers = this.#newFollowers();
   }
 
-  /** Its leader is an etcd or a kvorum up to 0.5.0. A new leader of a later version has sent a report within two ticks. */
+  /** Its leader is an etcd or a kvorum up to 0.5.0. A later version sends a report in each tick, so this waits for several. */
   get lacksReports(): boolean {
     return this.#report === undefined && this.#followedTicks > this.#patienceTicks;
   }
@@ -260,7 +260,7 @@ export class Health {
     const { driver, peers } = this.#dependencies;
     const { leader, lastIndex, committedIndex, knownCommitIndex } = driver.node;
     const { lastTerm } = driver;
-    this.#followedTicks++;
+    if (leader !== NO_NODE) this.#followedTicks++;
     const { logTerm = 0, logIndex = 0, priority = 0 } = this.#told(leader) ?? {};
     const isShorter = lastTerm < logTerm || (lastTerm === logTerm && lastIndex < logIndex);
     const hasWork =

@@ -20,7 +20,10 @@ export interface LeaderLossDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, 'leader' | 'leaderHeardMs' | 'forgetLeader' | 'campaign'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'leader' | 'leaderHeardMs' | 'forgetLeader' | 'campaign' | 'isWritingVote'
+  >;
 }
 
 /**
@@ -69,7 +72,8 @@ export class LeaderLoss {
   #campaign(attemptsLeft: number): void {
     const { random, driver } = this.#dependencies;
     if (attemptsLeft === 0 || driver.leader !== NO_NODE) return;
-    driver.campaign();
+    // A further election would end the one that waits for the disk.
+    if (!driver.isWritingVote) driver.campaign();
     const { heartbeatIntervalMs } = this.#options;
     const waitMs = heartbeatIntervalMs + random.below(heartbeatIntervalMs);
     this.#after(waitMs, () => this.#campaign(attemptsLeft - 1));

@@ -134,7 +134,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   start(): void {
     this.#cancelTicks = this.#clock.setInterval(() => {
       // As in etcd, the time that a vote waits for the disk does not count toward the next election.
-      if (this.leader !== NO_NODE || !this.#appends.isWritingVote) this.#node.tick();
+      if (this.leader !== NO_NODE || !this.isWritingVote) this.#node.tick();
       this.#retryAdmission();
       this.process();
     }, this.#options.tickMs);
@@ -178,6 +178,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   /** See {@link AppendGate.aheadShare}. */
   get aheadShare(): number {
     return this.#gate.aheadShare;
+  }
+
+  get isWritingVote(): boolean {
+    return this.#appends.isWritingVote;
   }
 
   get isLogHandedOver(): boolean {

@@ -229,3 +229,15 @@ test('a vote that waits long for its disk starts no further election', async () 
     assert.deepEqual([serverOf(follower).isLeader, serverOf(follower).term], [true, term + 1]);
   }
 });
+
+test('a killed leader is followed after one vote, if all flushes take 300 ms', async () => {
+  for (const seed of [1, 2, 3]) {
+    const { cluster, leader, follower, third } = await start({}, { seed });
+    const { term } = serverOf(leader);
+    for (const { disk } of cluster.machines) disk.flushMs = 300;
+    leader.kill();
+    await cluster.run(1000);
+    const successor = [follower, third].map(serverOf).find(({ isLeader }) => isLeader);
+    assert.equal(successor?.term, term + 1);
+  }
+});

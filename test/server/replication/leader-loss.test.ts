@@ -17,6 +17,7 @@ function createFollower() {
       random: seededRandom(1),
       logger: silentLogger,
       driver: {
+        isWritingVote: false,
         get leader() {
           return state.leader;
         },
