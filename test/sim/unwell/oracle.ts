@@ -50,7 +50,7 @@ export class Oracle {
     return this.members.some((member) => this.couldLead(member));
   }
 
-  /** Whether a quorum keeps answering the heartbeats of some member. If not, Raft deposes each leader, in etcd too. */
+  /** Whether a quorum keeps answering the heartbeats of some member. If not, even because lost writes block the answers, Raft deposes each leader. */
   get couldAnyStay(): boolean {
     const hearersOf = (leader: number): number[] =>
       this.members.filter((member) => this.#answersHeartbeats(member, leader));
