@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { Cluster } from '../test/cluster/support/cluster.js';
 import type { ClusterMember } from '../test/cluster/support/cluster-member.js';
-import { Container } from '../test/soak/container.js';
+import { Container } from '../test/suites/soak/container.js';
 import { type Cleanup, CleanupList } from '../test/support/cleanup.js';
 import { removeDirectory } from '../test/support/directories.js';
 import type { Program } from '../test/support/programs.js';

@@ -17,9 +17,9 @@ import {
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import { peerHash } from '../interop/peer-hash.js';
 import { requireNewRelease } from '../storage/bolt/etcd-release.js';
 import { readContent } from '../storage/bolt/support.js';
+import { peerHash } from '../suites/interop/peer-hash.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
 import { Dice } from '../support/dice.js';

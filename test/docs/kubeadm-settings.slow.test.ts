@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { guideBlock } from '../kubeadm/guide.js';
+import { guideBlock } from '../suites/kubeadm/guide.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';

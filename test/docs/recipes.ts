@@ -1,7 +1,7 @@
 /**
  * The numbered steps of docs/emergencies-*.md, typed as an operator types them. Only the pages' examples are
  * replaced: by a machine's name and URL, and by what an earlier step has printed. `test/docs`,
- * `test/systemd` and `test/kubeadm` each bring their own machines.
+ * `test/suites/systemd` and `test/suites/kubeadm` each bring their own machines.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

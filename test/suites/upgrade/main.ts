@@ -1,0 +1,54 @@
+/**
+ * Rolling upgrades of three members, from 0.5.0, 0.4.0, 0.3.0, early 0.3.0 and etcd, under writers that check every acknowledged
+ * write. It builds the commits from git history, which CI does not have. docs/testing.md lists what it needs.
+ *
+ *   npm run test:upgrade
+ *   npm run test:upgrade -- --from <origin>         only from 9c301e89, a1384cf1, cf445dfd, 0a10b94b or etcd; may be repeated
+ *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
+ *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
+ */
+import '../../support/clear-variables.js';
+import { test } from 'node:test';
+import { parseArgs } from 'node:util';
+import { seed } from '../../support/seed.js';
+import { Deployment } from './deployment.js';
+import { PREDECESSORS, releasesOf } from './releases.js';
+import {
+  loseLeadersOnTheWay,
+  RESTORES,
+  restoreHalfway,
+  rollBack,
+  sleepThroughUpgrade,
+  swapLeaders,
+} from './scenarios.js';
+
+const ORIGINS = [...PREDECESSORS.keys(), 'etcd'];
+const { values: options } = parseArgs({
+  options: {
+    from: { type: 'string', multiple: true, default: ORIGINS },
+    earlier: { type: 'string' },
+    only: { type: 'string', default: '' },
+  },
+});
+if (!options.from.every((origin) => ORIGINS.includes(origin)))
+  throw new Error(`--from takes one of ${ORIGINS.join(', ')}`);
+if (options.earlier && options.from.filter((origin) => PREDECESSORS.has(origin)).length !== 1)
+  throw new Error('--earlier needs --from with the commit of its programs, and no other commit');
+
+console.log(`again with KVORUM_TEST_SEED=${seed}`);
+for (const release of options.from.flatMap((origin) => releasesOf(origin, options.earlier))) {
+  const add = (words: string, scenario: typeof rollBack, hasShortLog = false): void => {
+    const name = `from ${release.name}: ${words}`;
+    if (!name.includes(options.only)) return;
+    test(name, (t) => Deployment.run(t, { release, hasShortLog }, scenario));
+  };
+  for (const [words, restore] of Object.entries(RESTORES)) {
+    add(words, (deployment) => restoreHalfway(deployment, restore));
+  }
+  add('a member sleeps through the upgrade, and catches up by the log', sleepThroughUpgrade);
+  add('a member sleeps through the upgrade, and gets a snapshot', sleepThroughUpgrade, true);
+  // etcd starts in place only until kvorum has truncated the WAL.
+  add('a member is rolled back, leads, and is upgraded again', rollBack, !release.isEtcd);
+  add('old and new leaders are lost under writes', loseLeadersOnTheWay);
+  add('killed leaders come back at once as the other version, under writes', swapLeaders);
+}
