@@ -22,6 +22,7 @@ import { whileInService } from './out-of-service.js';
 import { withPrecedence } from './precedence.js';
 import { ResponseHeaders } from './response-header.js';
 import { requireLeader } from './rpc.js';
+import { type ReportedSettings, settingsMethod } from './settings.js';
 import { watchMethods } from './watch/watch.js';
 
 export { refusalOfAdmin } from './access-levels.js';
@@ -45,6 +46,7 @@ export interface RpcDependencies {
   readonly clientLimits?: Partial<ClientLimits> | undefined;
   /** The absolute path of the audit log, if that is a file. */
   readonly auditLogPath?: string | undefined;
+  readonly settings?: ReportedSettings | undefined;
 }
 
 /** All gRPC methods of a member. */
@@ -59,6 +61,7 @@ export function createRpcService(
     logger = silentLogger,
     clientLimits,
     auditLogPath = '',
+    settings = {},
     observers = {},
     findings = new Findings({ server, logger }),
   }: RpcDependencies,
@@ -89,6 +92,7 @@ export function createRpcService(
     ...authMethods(server, headers, limits.auth),
     ...inspectMethods(server, headers, auditLogPath),
     findingsMethod(server, findings),
+    settingsMethod(settings),
     ...healthMethods(serving),
   ];
   const wrappers = wrappersOf(server, monitor, observers);

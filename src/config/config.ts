@@ -4,6 +4,7 @@ import type { FeatureGate } from './feature-gates.js';
 import type { InitialRestoreConfig } from './initial-restore.js';
 import type { LogRotation } from './log-rotation.js';
 import type { ListenUrl } from './urls.js';
+import type { MemberVariables } from './variables.js';
 
 /** The type of tokens that clients receive when they log in. */
 export type AuthTokenConfig =
@@ -201,4 +202,6 @@ export interface Config {
   readonly featureGates: Readonly<Record<FeatureGate, boolean>>;
   readonly logging: LoggingConfig;
   readonly tracing: TracingConfig;
+  /** What `member add --settings-file` gets from this member. Only `loadConfig` knows it. */
+  readonly variables?: MemberVariables;
 }

@@ -20,6 +20,7 @@ import { USAGE } from './help.js';
 import { foreignPasswordNotices, replacedPasswordNotices } from './root-password.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
+import { memberVariables } from './variables.js';
 import { decodeFile } from './yaml-text.js';
 
 export interface LoadDependencies {
@@ -73,7 +74,7 @@ export async function loadConfig(
     return start(
       flags,
       [...applyEnvironment(environment, flags), ...foreign],
-      'flags',
+      { source: 'flags', environment },
       dependencies,
     );
   const fromFile = new FlagSet();
@@ -84,7 +85,7 @@ export async function loadConfig(
   return start(
     fromFile,
     [fileNotice(file), ...ignored, ...foreign, ...replaced],
-    'file',
+    { source: 'file', environment },
     dependencies,
   );
 }
@@ -111,7 +112,7 @@ async function readConfigFile(path: string, dependencies: LoadDependencies): Pro
 function start(
   flags: FlagSet,
   gathered: readonly Notice[],
-  source: 'flags' | 'file',
+  { source, environment }: { source: 'flags' | 'file'; environment: Environment },
   dependencies: LoadDependencies,
 ): LaunchRequest {
   const notices = [...gathered];
@@ -136,7 +137,8 @@ function start(
       const fields = eventFields('default-setting', { 'data-dir': `${values.name}.etcd` });
       notices.push({ level: 'warn', message: "'data-dir' was empty; using default", fields });
     }
-    return { action: 'start', config: buildConfig(values), notices };
+    const config = { ...buildConfig(values), variables: memberVariables(values, environment) };
+    return { action: 'start', config: Object.freeze(config), notices };
   } catch (error) {
     if (error instanceof StartError) error.notices = notices;
     throw error;

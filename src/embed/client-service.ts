@@ -82,7 +82,7 @@ export async function createClientService(
 /** The methods with metrics, and with traces and an audit log if those are enabled. */
 function observedMethods(
   server: GuardedServer,
-  { auditLog, clientLimits }: Config,
+  { name, auditLog, clientLimits, variables }: Config,
   { clock, logger, http, findings, tracer, writeAudit }: ServeDependencies,
 ): RpcService {
   const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(auditLog);
@@ -93,6 +93,11 @@ function observedMethods(
     clientLimits,
     findings,
     auditLogPath: isFile ? resolve(auditLog) : undefined,
+    settings: variables && {
+      name,
+      variables: Object.entries(variables.shared).map(([name, value]) => ({ name, value })),
+      withheld: [...variables.withheld],
+    },
     observers: {
       count: (methods) => http.countCalls(methods),
       trace: tracer && ((methods) => tracer.trace(methods)),

@@ -17,7 +17,7 @@ const READING: ReadonlySet<string> = new Set(
     Auth.methods.userGet,
     Auth.methods.roleList,
     Auth.methods.roleGet,
-    ...Object.values(Inspect.methods),
+    ...Object.values(Inspect.methods).filter((method) => method !== Inspect.methods.settings),
   ].map(({ path }) => path),
 );
 

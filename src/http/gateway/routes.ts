@@ -78,4 +78,5 @@ export const GATEWAY_ROUTES = {
   'kvorum/browse': inspect.browse,
   'kvorum/search': inspect.search,
   'kvorum/findings': inspect.findings,
+  'kvorum/settings': inspect.settings,
 } as const;

@@ -24,6 +24,7 @@ import {
   RevisionsResponse,
   SearchRequest,
   SearchResponse,
+  SettingsResponse,
   UsageRequest,
   UsageResponse,
 } from '../../proto/generated/kvorumpb.js';
@@ -242,7 +243,7 @@ export class Namespace {
   }
 
   #ofInspect(): [string, Rewriting][] {
-    const { usage, history, revisions, browse, search, findings } = Inspect.methods;
+    const { usage, history, revisions, browse, search, findings, settings } = Inspect.methods;
     const below = (request: { prefix: Buffer; from?: Buffer }): void => {
       request.prefix = this.add(request.prefix);
       // Empty for the first page.
@@ -258,6 +259,14 @@ export class Namespace {
           response: rewrite(FindingsResponse, (answer) => {
             answer.restricted = true;
             for (const finding of answer.findings) finding.detail = '';
+          }),
+        },
+      ],
+      [
+        settings.path,
+        {
+          response: rewrite(SettingsResponse, (answer) => {
+            Object.assign(answer, { name: '', variables: [], withheld: [] });
           }),
         },
       ],

@@ -1,0 +1,77 @@
+/** A member's settings as variables, from which `member add` writes those of a new member. */
+import { formatDuration } from '../base/go/duration.js';
+import { type Environment, variableName } from './environment.js';
+import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues } from './flags.js';
+
+export interface MemberVariables {
+  /** What differs from the defaults, and fits another member too. It has no secret. */
+  readonly shared: Readonly<Record<string, string>>;
+  /** The names of the others that are set: secrets, and what fits only this member. */
+  readonly withheld: readonly string[];
+}
+
+/** How this member came into its cluster. A new member needs none of it. */
+const OF_THE_START =
+  /^(?:initial-(?:cluster$|cluster-state|restore|root)|discovery|new-addresses|force-new|config-file)/;
+
+/** These describe one member or its machine. */
+const OWN: ReadonlySet<FlagName> = new Set<FlagName>([
+  'name',
+  'data-dir',
+  'wal-dir',
+  'listen-peer-urls',
+  'listen-client-urls',
+  'listen-client-http-urls',
+  'listen-metrics-urls',
+  'listen-ui-urls',
+  'initial-advertise-peer-urls',
+  'advertise-client-urls',
+  'leader-priority',
+  'learner-reads',
+  'distributed-tracing-instance-id',
+  // It numbers the members of the first --initial-cluster, which a new member does not get.
+  'cluster-size',
+  'unsafe-no-fsync',
+]);
+
+const OF_S3 = /^(?:AWS_\w+|(?:HTTPS?|ALL|NO)_PROXY)$/i;
+const S3_WITHOUT_SECRET =
+  /^AWS_(?:(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?|S3_ADDRESSING_STYLE|CA_BUNDLE)$/;
+/** A URL with a user or a query may hold a password. */
+const MAY_HAVE_PASSWORD = /:\/\/.*[@?]/s;
+
+export function memberVariables(values: FlagValues, environment: Environment): MemberVariables {
+  const shared: Record<string, string> = {};
+  const withheld: string[] = [];
+  const add = (variable: string, text: string, isShared: boolean): void => {
+    // An empty variable counts as not set.
+    if (isShared && text !== '' && !MAY_HAVE_PASSWORD.test(text)) shared[variable] = text;
+    else withheld.push(variable);
+  };
+  for (const name of FLAG_NAMES) {
+    const text = textOf(name, values[name]);
+    if (OF_THE_START.test(name) || text === textOf(name, FLAG_TABLE[name].defaultValue)) continue;
+    add(variableName(name), text, !OWN.has(name));
+  }
+  if ([values['backup-url'], values['witness-url']].some((url) => /^s3:/i.test(url))) {
+    for (const [variable, text] of Object.entries(environment)) {
+      if (text && OF_S3.test(variable)) add(variable, text, S3_WITHOUT_SECRET.test(variable));
+    }
+  }
+  return Object.freeze({ shared: Object.freeze(shared), withheld: Object.freeze(withheld) });
+}
+
+/** The text from which the flag gets this value. */
+function textOf(name: FlagName, value: FlagValues[FlagName]): string {
+  if (typeof value === 'number') {
+    if (FLAG_TABLE[name].kind === 'duration') return formatDuration(value);
+    // The largest integers of Go are rounded up to numbers that no flag takes.
+    return String(Math.min(value, Number.MAX_SAFE_INTEGER));
+  }
+  if (typeof value !== 'object') return String(value);
+  if (Array.isArray(value)) return value.join();
+  if ('spellings' in value) return String(value.spellings);
+  return Object.entries(value)
+    .map((gate) => gate.join('='))
+    .join();
+}
