@@ -4,9 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { parse } from 'yaml';
-import { filesOf } from '../../src/cli/certs/files.js';
-import { MEMBER_COMMON_NAME } from '../../src/cli/certs/holders.js';
-import { loadConfig, verifyBootstrap } from '../../src/config/index.js';
+import { loadConfig } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
@@ -15,12 +13,6 @@ import { repositoryRoot } from '../support/repository.js';
 
 const deployed = (name: string): string =>
   readFileSync(join(repositoryRoot, 'deploy', name), 'utf8');
-
-/** The example of three masters, which the unit has as a comment: the lines of /etc/default/etcd. */
-function settingsOfMaster(unit: string): Record<string, string> {
-  const lines = unit.matchAll(/^# {3}(ETCD_\w+)=(.*)$/gm);
-  return Object.fromEntries([...lines].map(([, name, value]) => [name, value]));
-}
 
 test('systemd finds no fault with the unit', async (t) => {
   const analyze = requireProgram(t, 'systemd-analyze');
@@ -76,29 +68,6 @@ test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', 
   };
   assert.match(await logWith(), /DAEMON_ARGS is set/);
   assert.doesNotMatch(await logWith('--name=a'), /DAEMON_ARGS/);
-});
-
-test('the example of three masters is a configuration that starts, closed on both ports', async () => {
-  const request = await loadConfig([], settingsOfMaster(deployed('etcd.service')));
-  assert.equal(request.action, 'start');
-  if (request.action !== 'start') return;
-  const { config, notices } = request;
-  assert.equal(config.name, 'master1');
-  assert.match(config.initialCluster, /^master1=.*,master2=.*,master3=/);
-  assert.deepEqual(verifyBootstrap(config).get('master1'), ['https://10.0.0.1:2380']);
-  assert.ok([...config.listenClientUrls, ...config.listenPeerUrls].every(({ secure }) => secure));
-  for (const { clientCertAuth, certFile, keyFile, trustedCaFile } of [
-    config.clientTls,
-    config.peerTls,
-  ]) {
-    const files = { caFile: trustedCaFile, certFile, keyFile };
-    assert.deepEqual([clientCertAuth, files], [true, filesOf('/etc/etcd', 'tls')]);
-  }
-  assert.deepEqual(config.peerTls.allowedCommonNames, [MEMBER_COMMON_NAME]);
-  assert.deepEqual(
-    notices.filter(({ message }) => /^(?:flag|unrecognized)/.test(message)),
-    [],
-  );
 });
 
 test('the audit log of the guide is where the unit lets the service write', () => {

@@ -325,16 +325,12 @@ async function startSecured(shell: Shell): Promise<void> {
   const stepsBelow = (heading: string): Step[] =>
     security.filter((example) => example.heading === heading).flatMap(({ steps }) => steps);
   for (const step of [...stepsBelow('TLS'), ...stepsBelow('Users and roles')]) {
-    if (!step.command.startsWith('kvorum --name')) await shell.run(step);
+    if (!step.command.includes('etcd.env')) await shell.run(step);
     else {
       // The same member as a service.
-      const flags = step.command.matchAll(/--([\w-]*(?:-file|-auth))(?: (\w\S*))?/g);
-      const variables = [...flags].map(
-        ([, name = '', value = 'true']) =>
-          `\nETCD_${name.toUpperCase().replaceAll('-', '_')}=${value}`,
-      );
-      const text = SETTINGS.replaceAll('http:', 'https:') + METRICS + variables.join('');
+      const text = `${SETTINGS.replaceAll('http:', 'https:')}${METRICS}\n`;
       shell.save({ name: 'etc/default/etcd', text });
+      await type(shell, "grep -E '_FILE=|_AUTH=' certs/m1/etcd.env >> /etc/default/etcd");
       await type(shell, 'systemctl start etcd');
     }
   }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { Cleanup } from '../support/cleanup.js';
 import { temporaryDirectory } from '../support/directories.js';
-import { freePorts } from '../support/ports.js';
+import { freePortPair, freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { type Example, examplesOf } from './examples.js';
@@ -20,7 +20,8 @@ const PORTS = [2379, 2380, 2381, 2382, 2389, 2390];
 async function shellInClone(cleanup: Cleanup): Promise<Shell> {
   const directory = temporaryDirectory(cleanup);
   for (const part of PARTS) symlinkSync(join(repositoryRoot, part), join(directory, part));
-  const free = await freePorts(PORTS.length);
+  const clientPort = await freePortPair();
+  const free = [clientPort, clientPort + 1, ...(await freePorts(PORTS.length - 2))];
   const ports = new Map(PORTS.map((port, i) => [`${port}`, `${free[i]}`]));
   const translate = (text: string): string =>
     text.replace(/\b23(?:79|80|81|82|89|90)\b/g, (port) => ports.get(port) ?? port);

@@ -44,7 +44,8 @@ export function examplesOf(markdown: string): Example[] {
 function stepsOf(text: string): Step[] {
   const steps: { command: string; expected: string[] | undefined }[] = [];
   let current: (typeof steps)[number] | undefined;
-  for (const line of text.replaceAll('\\\n', ' ').split('\n')) {
+  // A here-document belongs to its command.
+  for (const [line] of text.replaceAll('\\\n', ' ').matchAll(/^.*<<END\n[\s\S]*?^END$|^.*$/gm)) {
     if (line === '') current = undefined;
     else if (!line.startsWith('#')) {
       current = { command: line.replace(/\s+#.*$/, ''), expected: undefined };

@@ -24,7 +24,8 @@ export interface Host {
 /** The moment that the page restores. */
 export const MOMENT = '2026-12-17T09:30:00Z';
 /** A script that stands in for ssh: each machine's home is a directory with the name of its address. */
-export const SSH = '#!/bin/sh\ncd "$(dirname "$0")/$1" && shift && exec sh -c "$*"\n';
+export const SSH =
+  '#!/bin/sh\n[ "$1" != -l ] || shift 2\ncd "$(dirname "$0")/$1" && shift && exec sh -c "$*"\n';
 /** A kubelet may wait five minutes before it starts a member again. */
 const PATIENCE_MS = 6 * 60_000;
 
@@ -41,6 +42,23 @@ export function recipeIn<Name extends string>(
   );
   assert.equal(blocks.length, names.length, `the blocks below "${heading}"`);
   return Object.fromEntries(names.map((name, at) => [name, blocks[at]])) as Record<Name, string>;
+}
+
+export const threeMachines = () =>
+  recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'service', 'shell', 'check');
+
+/**
+ * The start without systemd, on a machine whose files are below the working directory: its
+ * certificates in `tls`, and its data in `data`. The shell becomes the member.
+ */
+export const startInHome = (name: string): string => `export HOME=$PWD; cd certs/${name}
+sed -i "s#FILE=.*/#FILE=$HOME/tls/#; s#DATA_DIR=.*#DATA_DIR=$HOME/data#" etcd.env
+${threeMachines().shell.replace('/etc/etcd/', '$HOME/').replace(/[()]/g, '')}`;
+
+/** The steps of a renewal, for the machines of {@link startInHome}. */
+export function renewalInHomes(): { renew: string; copy: string } {
+  const { renew, copy } = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
+  return { renew, copy: fill(copy, '/etc/etcd/', '') };
 }
 
 /** The headings of kubeadm's page all have that word. */

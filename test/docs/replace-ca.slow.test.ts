@@ -7,16 +7,16 @@ import { delimiter, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
-import { freePorts } from '../support/ports.js';
+import { freePortPair } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
-import { recipeIn, SSH } from './recipes.js';
+import { recipeIn, renewalInHomes, SSH, startInHome, threeMachines } from './recipes.js';
 
 const NUMBERS = [1, 2, 3];
 const READY = 'ready to serve client requests';
-const SETUP = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
-const RENEWAL = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
+const SETUP = threeMachines();
+const RENEWAL = renewalInHomes();
 const STEPS = recipeIn('security.md', 'Replace the CA', 'make', 'trust', 'check', 'sign', 'drop');
 
 const hostOf = (n: number): string => `127.0.0.1${n}`;
@@ -27,7 +27,8 @@ async function setUpMachines(t: TestContext) {
   const own = join(homes, 'own');
   for (const name of ['own', ...NUMBERS.map(hostOf)]) mkdirSync(join(homes, name));
   writeFileSync(join(homes, 'ssh'), SSH, { mode: 0o755 });
-  const [clientPort = 0, peerPort = 0] = await freePorts(2);
+  const clientPort = await freePortPair();
+  const peerPort = clientPort + 1;
   const environment = {
     PATH: [join(repositoryRoot, 'bin'), process.env.PATH].join(delimiter),
     RSYNC_RSH: join(homes, 'ssh'),
@@ -37,7 +38,7 @@ async function setUpMachines(t: TestContext) {
   const bash = (script: string): string[] => [
     '-ec',
     script
-      .replace(',https://127.0.0.1:2379', '')
+      .replace(/(?<=master\d=10\.0\.0\.\d)/g, ':2380')
       .replaceAll('10.0.0.', '127.0.0.1')
       .replace(/\b23(79|80)\b/g, (port) => `${port === '2379' ? clientPort : peerPort}`),
   ];
@@ -62,13 +63,8 @@ async function setUpMachines(t: TestContext) {
       assert.equal(result.exitCode, 0, `${script}\n${result.stderr}`);
       return result.stdout;
     },
-    async startMember(n: number): Promise<RunningCommand> {
-      const line = SETUP.start
-        .replace(/^(?! *--initial-cluster).*/gm, (text) =>
-          text.replace(/(?<=master|10\.0\.0\.)1/g, `${n}`),
-        )
-        .replace('/var/lib/etcd', 'data');
-      const member = launch(`exec ${line}`, join(homes, hostOf(n)));
+    async startMember(n: number, line = startInHome(`master${n}`)): Promise<RunningCommand> {
+      const member = launch(line, join(homes, hostOf(n)));
       await member.waitForError(READY);
       return member;
     },
@@ -106,7 +102,7 @@ test('the CA of a running cluster is replaced', async (t) => {
   if (['rsync', 'openssl'].some((name) => requireProgram(t, name) === undefined)) return;
   const { own, clientPort, peerPort, type, startMember, startWriter } = await setUpMachines(t);
   await type(`${SETUP.create}\n${SETUP.copy}`);
-  const members = await Promise.all(NUMBERS.map(startMember));
+  const members = await Promise.all(NUMBERS.map((n) => startMember(n)));
   const [oldFiles, writersFiles] = [join(own, 'before'), join(own, 'writer')];
   cpSync(join(own, 'certs'), oldFiles, { recursive: true });
   cpSync(join(own, 'certs/root'), writersFiles, { recursive: true });
@@ -183,7 +179,7 @@ test('the CA of a running cluster is replaced', async (t) => {
       member.signal('SIGTERM');
       const { stderr } = await member.end();
       assert.equal(stderr.split(READY).length - 1, 1);
-      await startMember(at + 1);
+      await startMember(at + 1, 'set -a; . certs/master*/etcd.env; exec kvorum');
     }
     await type('kvorum endpoint health');
   });

@@ -5,7 +5,6 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { GIT_SHA } from '../../src/base/version.js';
-import { printedCommands } from '../cli/certs/run.js';
 import { Workshop } from '../package/clone.js';
 import { SETTINGS } from '../package/release-scripts.js';
 import type { RunningCommand } from '../support/command.js';
@@ -13,7 +12,7 @@ import { temporaryDirectory } from '../support/directories.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
-import { recipeIn, SSH } from './recipes.js';
+import { recipeIn, renewalInHomes, SSH, startInHome, threeMachines } from './recipes.js';
 
 const NUMBERS = [1, 2, 3];
 const READY = 'ready to serve client requests';
@@ -63,23 +62,18 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
   const machines = await Promise.all(
     [1, 2, 3, 4].map(async (n) => boot(await own.addMachine(), n)),
   );
-  const start = async (n: number, script: string): Promise<RunningCommand | undefined> => {
-    const line = script.replace(/^kvorum/m, 'exec kvorum').replace('/var/lib/etcd', 'data');
-    const member = machines[n - 1]?.launch(...shell(n, line));
+  const start = async (n: number): Promise<RunningCommand | undefined> => {
+    const member = machines[n - 1]?.launch(...shell(n, startInHome(`master${n}`)));
     await member?.waitForError(READY);
     return member;
   };
-  const steps = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
+  const steps = threeMachines();
   const login = steps.check.replace(/\nkvorum .*$/, '');
   const type = (script: string): Promise<string> => own.run(...shell(254, `${login}\n${script}`));
 
   await t.test('three members start with mutual TLS, and refuse a stranger', async () => {
     await own.run(...shell(254, `${steps.create}\n${steps.copy}`));
-    const about = (n: number): string =>
-      steps.start.replace(/^(?! *--initial-cluster).*/gm, (line) =>
-        line.replace(/(?<=master|10\.0\.0\.)1/g, `${n}`),
-      );
-    const [first] = await Promise.all(NUMBERS.map((n) => start(n, about(n))));
+    const [first] = await Promise.all(NUMBERS.map(start));
     const status = await own.run(...shell(254, steps.check));
     assert.match(status, /3 of 3 members/);
     assert.match(status, /No findings/);
@@ -107,7 +101,7 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
   });
 
   await t.test('a renewal fails no write', async () => {
-    const renewal = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
+    const renewal = renewalInHomes();
     const program = join(repositoryRoot, 'dist/test/docs/tls-writer.js');
     const writer = own.launch(...shell(254, `${login}\nexec "${process.execPath}" "${program}"`));
     const serials = new Set<string>();
@@ -138,8 +132,7 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
     const [old = ''] = /^\w+(?=, started, master3)/m.exec(await type('kvorum member list')) ?? [];
     const output = await type(replace.replace('8e9e05c52164694d', old));
     await type(steps.copy.replace('1 2 3', '4'));
-    const variables = output.match(/^ETCD_.*/gm)?.join('\n');
-    await start(4, `set -a\n${variables}\n${printedCommands(output)[1]}`);
+    await start(4);
     const [, id] = /^Member +(\w+) added/m.exec(output) ?? [];
     await type(`kvorum member promote ${id} --wait`);
     const voters = (await type('kvorum member list')).match(/master\d(?=.*false$)/gm);

@@ -31,6 +31,19 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
+/** The lower of two free ports in a row, as a member of `certs create` needs them for clients and peers. */
+export async function freePortPair(): Promise<number> {
+  claimed ??= claimBlock();
+  const blockStart = await claimed;
+  for (let attempt = 0; attempt < BLOCK_PORTS; attempt++) {
+    const [low = 0, high = 0] = [0, 1].map(() => blockStart + (handedOut++ % USABLE_PORTS));
+    // `certs create` takes a port that ends in 2379 for a client's.
+    if (high !== low + 1 || high % 10_000 === 2379) continue;
+    if ((await isFree(low)) && (await isFree(high))) return low;
+  }
+  throw new Error('all ports of this process are taken');
+}
+
 /** Resolves to the first port of a block that no other test process uses. */
 async function claimBlock(): Promise<number> {
   for (let attempt = 0; attempt < BLOCKS; attempt++) {

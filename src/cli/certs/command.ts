@@ -15,6 +15,7 @@ import { endOf, hostsOf } from './ca.js';
 import { parseDays } from './days.js';
 import { itemsOf, parseHolders } from './holders.js';
 import { instructions } from './instructions.js';
+import { planSettings, sortMembers } from './members.js';
 import { CertificatePlan, DEFAULT_DIRECTORY, dayOf } from './plan.js';
 import { isSystemError, writeAll } from './writes.js';
 
@@ -41,29 +42,31 @@ const listOption = (name: string, help: string): OptionSpec => ({
 
 const create: Command<CertsContext> = {
   usage: 'certs create [<member>=<address>[,<address>...]]...',
-  summary: 'Makes a CA and the certificates that are missing, and prints the flags',
+  summary: "Makes a CA, the certificates that are missing, and the members' settings",
   options: [
     listOption('client', 'clients; the name of each is also its user'),
     listOption('anonymous-client', 'clients whose certificates name no user, such as a gRPC proxy'),
     ...OPTIONS,
   ],
   examples: EXAMPLES,
-  async run({ terminal }, { arguments: members, options }) {
+  async run({ terminal }, { arguments: words, options }) {
     const list = (name: string): string[] =>
       options.isGiven(name) ? itemsOf(options.text(name)) : [];
-    const holders = parseHolders(members, list('client'), list('anonymous-client'));
-    let earlier: string[] = [];
-    const plan = await carryOut(options, terminal, (plan) => {
-      plan.create(holders);
-      earlier = plan.memberNames();
-    });
+    const holders = parseHolders(words, list('client'), list('anonymous-client'));
     const directory = options.text('dir');
+    const { plan, members, settings } = await carryOut(options, terminal, (plan) => {
+      plan.create(holders);
+      const renewed = holders.flatMap(({ name }) => (plan.isRenewed(name) ? name : []));
+      const members = sortMembers(directory, holders, { earlier: plan.memberNames(), renewed });
+      const settings = planSettings(directory, members.initial);
+      plan.writes.push(...settings.writes);
+      for (const warning of settings.warnings) plan.warnings.add(warning);
+      return { plan, members, settings };
+    });
+    for (const line of settings.outcomes) terminal.write(`${line}\n`);
     terminal.write(`Keep ${plan.caKeyFile} off the members: it can sign for anybody.\n\n`);
     const setting = { directory, program: ownCommand(terminal.environment) };
-    const renewed = plan.outcomes
-      .filter(({ action }) => action === 'Renewed')
-      .map(({ path }) => path);
-    terminal.write(instructions(setting, holders, { earlier, renewed }).join('\n'));
+    terminal.write(instructions(setting, holders, members).join('\n'));
   },
 };
 
@@ -90,20 +93,20 @@ export const certs: CommandGroup<CertsContext> = {
 };
 
 /** Plans with `decide`, writes the files, and prints what has happened to each. */
-async function carryOut(
+async function carryOut<Decision>(
   options: OptionValues,
   terminal: CertsContext['terminal'],
-  decide: (plan: CertificatePlan) => void,
-): Promise<CertificatePlan> {
+  decide: (plan: CertificatePlan) => Decision,
+): Promise<Decision> {
   const directory = options.text('dir');
   if (directory === '') throw new UsageError('--dir is empty');
   const days = options.isSet('days') ? parseDays(options.text('days')) : undefined;
   try {
     const program = ownCommand(terminal.environment);
     const plan = new CertificatePlan(directory, { unixMs: systemClock.unixMs(), days }, program);
-    decide(plan);
+    const decision = decide(plan);
     report(plan, await writeAll(plan.writes), terminal);
-    return plan;
+    return decision;
   } catch (cause) {
     if (!isSystemError(cause)) throw cause;
     const { path = directory } = cause as NodeJS.ErrnoException;

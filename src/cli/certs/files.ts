@@ -1,9 +1,9 @@
 /** Finds what a directory of certificates holds, also under the names that other tools give it. */
 import type { X509Certificate } from 'node:crypto';
-import { lstatSync, readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { hasCode } from '../../storage/disk.js';
 import { readCaFile } from '../../transport/index.js';
+import { isPresent } from './present.js';
 
 const CERTIFICATE_NAME = /\.(?:crt|pem|cer|cert)$/i;
 /** More than any layout has in one directory. `--dir` may be one that has other things too. */
@@ -15,20 +15,6 @@ export const filesOf = (directory: string, name: string) => ({
   certFile: join(directory, name, 'tls.crt'),
   keyFile: join(directory, name, 'tls.key'),
 });
-
-/**
- * A link counts even if its target is missing, as on a stick that is not mounted.
- * @throws the system's error if that cannot be known, as in a directory of another user
- */
-export function isPresent(path: string): boolean {
-  try {
-    lstatSync(path);
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT') || hasCode(error, 'ENOTDIR')) return false;
-    throw error;
-  }
-}
 
 export const namesIn = (directory: string): string[] =>
   isPresent(directory) ? readdirSync(directory).sort() : [];

@@ -3,15 +3,8 @@ import type { X509Certificate } from 'node:crypto';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readCaFile } from '../../transport/index.js';
 import { type Ca, hostsOf } from './ca.js';
-import {
-  caFilesIn,
-  certificatesIn,
-  type FoundCertificate,
-  filesOf,
-  isPresent,
-  namesIn,
-} from './files.js';
-import { MEMBER_COMMON_NAME } from './holders.js';
+import { caFilesIn, certificatesIn, type FoundCertificate, filesOf, namesIn } from './files.js';
+import { isPresent } from './present.js';
 import type { FileWrite } from './writes.js';
 
 const OWN_NAMES = ['ca.crt', 'tls.crt', 'tls.key'];
@@ -117,7 +110,7 @@ export function warningsOfCreation(
     foreign.length > 0 &&
       `there is another CA than ${isNew ? 'the new ' : ''}${certFile}: see ${listOf(foreign)}. Whoever trusts only that one refuses these certificates. To sign with it, give a --dir that has it as ca.crt and ca.key`,
     servers.length > 0 &&
-      `this CA has servers already: ${listOf(servers)}. To join their cluster, use \`member add\` in place of the --initial-cluster below, and leave out --peer-cert-allowed-cn=${MEMBER_COMMON_NAME}`,
+      `this CA has servers already: ${listOf(servers)}. To join their cluster, run \`member add\` with --settings-file before the start below, and remove ETCD_PEER_CERT_ALLOWED_CN from that file`,
   ].filter((warning) => warning !== false);
 }
 

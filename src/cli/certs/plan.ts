@@ -4,6 +4,7 @@
  *
  *     ca.crt  ca.key                  stay here
  *     NAME/ca.crt  tls.crt  tls.key   all that one member or client needs
+ *     NAME/etcd.env                   a member's settings, which `planSettings` adds
  *
  * 1. A key comes before its certificate. If a run is killed between them, the next one uses that key.
  * 2. A certificate is replaced only by one for the same key, so a member never finds a mismatched pair.
@@ -33,9 +34,10 @@ import {
   subjectOf,
   type Term,
 } from './ca.js';
-import { caFilesIn, certificatesIn, checkDirectory, filesOf, isPresent, namesIn } from './files.js';
+import { caFilesIn, certificatesIn, checkDirectory, filesOf, namesIn } from './files.js';
 import { type Holder, itemsOf, MEMBER_COMMON_NAME } from './holders.js';
 import { caCopyFor, warningsOfCreation, warningsOfRenewal } from './neighbours.js';
+import { isPresent } from './present.js';
 import type { FileWrite } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
@@ -123,6 +125,11 @@ export class CertificatePlan {
       this.#issueAgain(ca, known, certificate);
     }
     this.#warn(left);
+  }
+
+  isRenewed(name: string): boolean {
+    const { certFile } = filesOf(this.#directory, name);
+    return this.outcomes.some(({ action, path }) => action === 'Renewed' && path === certFile);
   }
 
   /** The members that had a certificate before this run. */

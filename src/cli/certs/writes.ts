@@ -4,7 +4,7 @@ import { access, link, open, readdir, rename, rm, stat, writeFile } from 'node:f
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../base/system-errors.js';
 import { hasCode, nodeDisk, syncFile } from '../../storage/disk.js';
-import { isPresent } from './files.js';
+import { isPresent } from './present.js';
 
 /** One file to write. A key is only for its owner, and never replaces a file. */
 export interface FileWrite {

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { shellLine } from '../../../src/base/shell-line.js';
 import { RunningCommand, runCommand } from '../../support/command.js';
-import { freePorts } from '../../support/ports.js';
+import { freePortPair } from '../../support/ports.js';
 import { oracleServer, requireProgram } from '../../support/programs.js';
 import { repositoryRoot } from '../../support/repository.js';
 import { waitUntil } from '../../support/wait.js';
@@ -80,13 +80,7 @@ test('a CA whose certificates would be refused signs none', async (t) => {
   }
 });
 
-/** A free peer port, with a free port for clients below it. */
-async function peerPort(): Promise<number> {
-  const ports = await freePorts(4);
-  const port = ports.find((one) => ports.includes(one - 1) && one % 10_000 !== 2379);
-  assert.ok(port !== undefined);
-  return port;
-}
+const peerPort = async (): Promise<number> => (await freePortPair()) + 1;
 
 /** A request with the certificate of `name`, on a new connection. */
 function send(certs: Certs, name: string, url: string, body?: string): Promise<string> {
@@ -108,8 +102,9 @@ async function runsAsPrinted(t: TestContext, server: string): Promise<void> {
     `cd "$0"\n${script}`,
     dirname(certs.directory),
   ];
-  const start = async (command: string, variables = ''): Promise<void> => {
-    const script = `set -a\n${variables}\nexec ${command.replace(/^kvorum/, server)}`;
+  const start = async (command: string): Promise<void> => {
+    // Without its subshell, the signal reaches the member.
+    const script = command.replace(/^\((.*)kvorum\)$/, (_, start) => start + server);
     const member = new RunningCommand('sh', inShell(script), ENVIRONMENT);
     t.after(() => member.signal('SIGKILL'));
     await member.waitForError('ready to serve client requests');
@@ -128,7 +123,11 @@ async function runsAsPrinted(t: TestContext, server: string): Promise<void> {
   const added = await attempt(add);
   assert.equal(added.exitCode, 0, added.stderr);
   await certs.run('renew --ca');
-  await start(second, added.stdout.match(/^ETCD_.*/gm)?.join('\n'));
+  assert.match(
+    added.stderr,
+    server === 'kvorum' ? /with the settings of m1\n$/ : /does not report/,
+  );
+  await start(second);
 
   const put = await send(certs, 'web', `https://127.0.0.1:${port - 1}/v3/kv/put`, '{"key":"YQ=="}');
   assert.match(put, /"revision":"2"/);

@@ -16,9 +16,9 @@ import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { checkIssued, readKeyPair } from '../../../src/transport/index.js';
-import { recipeIn } from '../../docs/recipes.js';
+import { threeMachines } from '../../docs/recipes.js';
 import { needsPosix } from '../../support/platforms.js';
-import { Certs, printedCommands } from './run.js';
+import { Certs, printedCommands, variablesIn } from './run.js';
 
 const DAY_MS = 24 * 3600 * 1000;
 const KEYS = /\.key$/;
@@ -63,6 +63,7 @@ test(
         '644 ca.crt',
         '600 ca.key',
         '644 m1/ca.crt',
+        '644 m1/etcd.env',
         '644 m1/tls.crt',
         '600 m1/tls.key',
         '644 root/ca.crt',
@@ -112,28 +113,24 @@ test('addresses are taken as people have them, and survive a renewal', async (t)
 test('a value of --initial-cluster names the members and their ports', async (t) => {
   const list =
     'a=http://[fd00::1]:7001,a=http://10.0.0.1:7001,b=https://b.example:2379,c=b.example';
-  const commands = printedCommands(await new Certs(t).run(`create ${list}`));
+  const certs = new Certs(t);
+  await certs.run(`create ${list}`);
+  const files = ['a', 'b', 'c'].map((name) => variablesIn(certs.path(`${name}/etcd.env`)));
   const cluster = 'a=https://[fd00::1]:7001,b=https://b.example:2380,c=https://b.example:2390';
   assert.deepEqual(
-    commands.map((text) => text.includes(`'--initial-cluster=${cluster}'`)),
-    [true, true, true],
+    files.map((file) => [file.ETCD_INITIAL_CLUSTER, file.ETCD_LISTEN_CLIENT_URLS]),
+    [
+      [cluster, 'https://[fd00::1]:7000,https://127.0.0.1:7000'],
+      [cluster, 'https://0.0.0.0:2379'],
+      [cluster, 'https://0.0.0.0:2389'],
+    ],
   );
-  assert.match(
-    commands[0] ?? '',
-    /listen-client-urls=https:\/\/\[fd00::1\]:7000,https:\/\/127.0.0.1:7000/,
-  );
-  assert.match(commands[2] ?? '', /listen-client-urls=https:\/\/0.0.0.0:2389 /);
 });
 
-test('the recipe for three machines has the command that is printed', async (t) => {
-  const steps = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
-  const certs = new Certs(t);
-  const before = process.cwd();
-  process.chdir(dirname(certs.directory));
-  certs.directory = 'certs';
-  const line = steps.create.replace('kvorum certs ', '');
-  const [printed] = printedCommands(await certs.run(line).finally(() => process.chdir(before)));
-  assert.equal(steps.start.replace(/ \\\n {2}--data-dir.*$/, ''), printed);
+test('the recipe for three machines has the commands that are printed', async (t) => {
+  const { create, service, shell } = threeMachines();
+  const printed = printedCommands(await new Certs(t).run(create.replace('kvorum certs ', '')));
+  assert.deepEqual(printed.slice(0, 2), [service, shell]);
 });
 
 test('bad input is refused before anything is written', async (t) => {
@@ -179,7 +176,10 @@ test('a second run keeps what exists, and adds members and addresses', async (t)
     printedCommands(first),
   );
   const [add] = printedCommands(await certs.run('create m3=10.0.0.3'));
-  assert.equal(add, 'kvorum member add m3 --learner --peer-urls=https://10.0.0.3:2380');
+  assert.match(
+    add ?? '',
+    /^kvorum member add m3 --learner --peer-urls=https:\/\/10.0.0.3:2380 '?--settings-file=.*m3\/etcd.env'?$/,
+  );
   assert.deepEqual(certs.contents(/^(?!m3)/), before);
 
   const keys = certs.contents(KEYS);
@@ -193,7 +193,7 @@ test('a line that has grown or changed creates no second cluster', async (t) => 
   await certs.run('create m1=10.0.0.1');
   const grown = await certs.run('create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3');
   assert.deepEqual(grown.match(/member add \w+/g), ['member add m2', 'member add m3']);
-  assert.doesNotMatch(grown, /--initial-cluster/);
+  assert.doesNotMatch(grown, /Created .*etcd\.env/);
   assert.match(
     await certs.run('create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3'),
     /If one of these members has run already/,

@@ -263,8 +263,10 @@ test('members get different ports where their sockets would meet', async (t) => 
     'a=127.0.0.1 b=127.0.0.2': ['2380', '2380'],
   };
   for (const [members, ports] of Object.entries(cases)) {
-    const output = await new Certs(t).run(`create ${members}`);
-    assert.deepEqual(output.match(/(?<=--listen-peer-urls=.+:)\d+\b(?![\].])/g), ports, members);
+    const certs = new Certs(t);
+    await certs.run(`create ${members}`);
+    const files = Object.values(certs.contents(/etcd\.env$/)).join('');
+    assert.deepEqual(files.match(/(?<=LISTEN_PEER_URLS=.+:)\d+$/gm), ports, members);
   }
 });
 

@@ -83,3 +83,9 @@ export class Certs {
 /** The indented commands of an output, one for each paragraph that has any. */
 export const printedCommands = (output: string): string[] =>
   (output.match(/(?:^ {2}.*\n)+/gm) ?? []).map((text) => text.replace(/^ {2}/gm, '').trimEnd());
+
+/** The variables in a file of settings. */
+export function variablesIn(path: string): Record<string, string> {
+  const lines = readFileSync(path, 'utf8').matchAll(/^(\w+)=("?)(.*)\2$/gm);
+  return Object.fromEntries([...lines].map(([, name, , value]) => [name, value]));
+}

@@ -1,4 +1,8 @@
-import { Cluster, type MemberListResponse } from '../../../proto/generated/etcdserverpb.js';
+import {
+  Cluster,
+  type Member,
+  type MemberListResponse,
+} from '../../../proto/generated/etcdserverpb.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -13,6 +17,8 @@ import {
   PEER_URLS,
   peerUrls,
   promoteAndReport,
+  SETTINGS_FILE,
+  writeSettings,
 } from './new-member.js';
 import { parseHex } from './put.js';
 import { replace } from './replace.js';
@@ -44,6 +50,24 @@ function newMemberName(invocation: Invocation): string {
   throw badArguments(`too many arguments${hints.join('')}`);
 }
 
+/**
+ * The members beside a new one at `urls`. That may be added already, by a run without `--settings-file`.
+ * @throws CommandError if a member has started there
+ */
+async function otherMembers(
+  { commandTimeoutMs }: Session,
+  connection: Connection,
+  urls: readonly string[],
+): Promise<Member[]> {
+  const request = { linearizable: true };
+  const { members } = await connection.unary(Cluster.methods.memberList, request, commandTimeoutMs);
+  const there = members.find((member) => member.peerUrls.some((url) => urls.includes(url)));
+  if (there?.name) {
+    throw badArguments(`Peer URLs already exists: they belong to member ${there.id.toString(16)}`);
+  }
+  return members.filter((member) => member !== there);
+}
+
 const add: Command = {
   usage: 'member add <name> --peer-urls=<urls> [options]',
   summary: 'adds a member',
@@ -51,6 +75,7 @@ const add: Command = {
     PEER_URLS,
     booleanOption('learner', 'add it as a learner, which has no vote'),
     booleanOption('auto-promote', 'wait until the learner is in sync, then promote it'),
+    SETTINGS_FILE,
   ],
   async run(session, invocation) {
     const name = newMemberName(invocation);
@@ -59,6 +84,11 @@ const add: Command = {
     const isLearner = invocation.options.boolean('learner') || isPromoted;
     const connection = await connectForChange(session);
     checkUrls(urls);
+    await writeSettings(session, connection, invocation, async () => ({
+      name,
+      urls,
+      others: await otherMembers(session, connection, urls),
+    }));
     const id = await addAndShow(session, connection, { name, urls, isLearner });
     if (isPromoted) await promoteAndReport(session, connection, id);
   },

@@ -7,11 +7,32 @@ import type { Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
 import { promoteWhenInSync } from './learner.js';
+import type { Joiner } from './settings-file.js';
 
 export const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
 
 export const PEER_URLS = textOption('peer-urls', '', 'peer URLs of the member, comma-separated');
+
+export const SETTINGS_FILE = textOption(
+  'settings-file',
+  '',
+  "write the new member's complete settings to this file, for /etc/default/etcd",
+);
+
+/** Writes the file of `--settings-file`, if that is given. */
+export async function writeSettings(
+  session: Session,
+  connection: Connection,
+  { options }: Invocation,
+  joiner: () => Promise<Joiner>,
+): Promise<void> {
+  if (!options.isSet('settings-file')) return;
+  const path = options.text('settings-file');
+  if (path === '') throw badArguments('--settings-file is empty');
+  const { writeSettingsFile } = await import('./settings-file.js');
+  await writeSettingsFile(session, connection, path, await joiner());
+}
 
 export function peerUrls(invocation: Invocation): string[] {
   const list = invocation.options.text('peer-urls');

@@ -13,6 +13,8 @@ import {
   PEER_URLS,
   peerUrls,
   promoteAndReport,
+  SETTINGS_FILE,
+  writeSettings,
 } from './new-member.js';
 
 const hexId = ({ id }: Pick<Member, 'id'>): string => id.toString(16);
@@ -59,7 +61,7 @@ export const replace: Command = {
   usage: 'member replace <name or memberID> --peer-urls=<urls>',
   summary: 'replaces a lost member',
   isAddition: true,
-  options: [PEER_URLS],
+  options: [PEER_URLS, SETTINGS_FILE],
   async run(session, invocation) {
     const [text, ...others] = invocation.arguments;
     if (text === undefined || others.length > 0)
@@ -80,6 +82,11 @@ export const replace: Command = {
       throw badArguments('only the member to be replaced responds: set --endpoints to the others');
     const { id } = lost;
     const name = lost.name || hexId(lost);
+    await writeSettings(session, connection, invocation, async () => ({
+      name,
+      urls,
+      others: members.filter((member) => member !== lost),
+    }));
     const response = await connection.unary(Cluster.methods.memberRemove, { id }, timeoutMs);
     session.print({ kind: 'memberChange', change: 'removed from', id, response });
     const newId = await addReplacement(session, connection, { name, urls });

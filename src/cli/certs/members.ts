@@ -1,0 +1,162 @@
+/** Where the named members run, whether they create a cluster or join one, and the files of their settings. */
+import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
+import { unquoted } from '../../base/unquoted.js';
+import type { Holder } from './holders.js';
+import {
+  FIRST_SETTINGS,
+  isLoopback,
+  ownVariables,
+  pathsInPlace,
+  readSettings,
+  SERVICE_PATHS,
+  SETTINGS_FILE,
+  settingsText,
+  tlsVariables,
+} from './settings.js';
+import type { FileWrite } from './writes.js';
+
+const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
+/** Between the ports of members that share an address. */
+const PORT_STEP = 10;
+
+/** Where a member is reached. Its client port is the one below its peer port. */
+export interface Place {
+  readonly name: string;
+  readonly host: string;
+  readonly peerPort: number;
+}
+
+const urlOf = (host: string, port: number): string =>
+  `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+export const peerUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort);
+export const clientUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort - 1);
+
+export const settingsFileOf = (directory: string, name: string): string =>
+  join(directory, name, SETTINGS_FILE);
+
+export const hasOwnMachine = (place: Place, all: readonly Place[]): boolean =>
+  !isLoopback(place.host) && all.every((other) => other === place || other.host !== place.host);
+
+/** What the directory had before this run. */
+export interface Before {
+  /** The members that had a certificate. Whether they have ever run is not known here. */
+  readonly earlier: readonly string[];
+  /** Those whose certificate has been replaced. */
+  readonly renewed: readonly string[];
+}
+
+export interface Members {
+  /** All members of a new cluster, or none. */
+  readonly initial: readonly Place[];
+  readonly joining: readonly Place[];
+  readonly renewed: readonly Place[];
+  /** The other reading of the command line, if it names all members that have a certificate. */
+  readonly doubt: 'may-have-run' | 'may-be-new' | undefined;
+}
+
+/** A cluster is created only if no member is added or changed: a second one would split the data. */
+export function sortMembers(
+  directory: string,
+  holders: readonly Holder[],
+  { earlier, renewed }: Before,
+): Members {
+  const places = placesOf(holders);
+  if (earlier.length === 0) return { initial: places, joining: [], renewed: [], doubt: undefined };
+  const added = places.filter(({ name }) => !earlier.includes(name));
+  const changed = places.filter(({ name }) => renewed.includes(name));
+  const isRepeated = added.length + changed.length === 0;
+  const hasJoined = (name: string): boolean =>
+    readSettings(settingsFileOf(directory, name))?.lines.includes(JOINS) === true;
+  const mayBeNew = earlier.every(
+    (old) => places.some(({ name }) => name === old) && !hasJoined(old),
+  );
+  if (isRepeated && mayBeNew) {
+    return { initial: places, joining: [], renewed: [], doubt: 'may-have-run' };
+  }
+  return {
+    initial: [],
+    joining: isRepeated ? places : added,
+    renewed: changed,
+    doubt: mayBeNew ? 'may-be-new' : undefined,
+  };
+}
+
+const JOINS = 'ETCD_INITIAL_CLUSTER_STATE=existing';
+
+/** Whether members at these hosts need different ports. */
+function shareSockets(one: string, other: string): boolean {
+  if (one === other) return true;
+  // Only members on the same machine can dial one on loopback.
+  if (!isLoopback(one) && !isLoopback(other)) return false;
+  const loopbackOf = (host: string): string[] => {
+    if (host === 'localhost') return ['127.0.0.1', '::1'];
+    return isLoopback(host) ? [host] : ['127.0.0.1'];
+  };
+  return loopbackOf(one).some((address) => loopbackOf(other).includes(address));
+}
+
+function placesOf(holders: readonly Holder[]): Place[] {
+  const places: Place[] = [];
+  for (const { name, hosts, port = PEER_PORT } of holders) {
+    const [host] = hosts;
+    if (host === undefined) continue;
+    // A pasted URL may also be one for clients: 2379, 12379, 22379.
+    let peerPort = port % 10_000 === CLIENT_PORT ? port + 1 : port;
+    const isTaken = (other: Place): boolean =>
+      shareSockets(other.host, host) && Math.abs(other.peerPort - peerPort) < 2;
+    while (places.some(isTaken)) peerPort += PORT_STEP;
+    places.push({ name, host, peerPort });
+  }
+  return places;
+}
+
+/** What happens to the files of settings. */
+export interface SettingsPlan {
+  readonly writes: FileWrite[];
+  /** One line for each file. */
+  readonly outcomes: string[];
+  readonly warnings: string[];
+}
+
+/** Plans the files of a new cluster's members. One that was edited stays as it is. */
+export function planSettings(directory: string, initial: readonly Place[]): SettingsPlan {
+  const plan: SettingsPlan = { writes: [], outcomes: [], warnings: [] };
+  const cluster = initial.map((place) => `${place.name}=${peerUrlOf(place)}`);
+  for (const place of initial) {
+    const path = settingsFileOf(directory, place.name);
+    const old = readSettings(path);
+    if (old?.isEdited) {
+      plan.outcomes.push(`Kept ${path}, which has been edited`);
+      if (!listsCluster(old.lines, cluster)) {
+        plan.warnings.push(
+          `${path} lists other members. A new cluster needs ${CLUSTER}${cluster} in every file`,
+        );
+      }
+      continue;
+    }
+    const { name } = place;
+    const paths = hasOwnMachine(place, initial)
+      ? SERVICE_PATHS
+      : pathsInPlace(name, join(directory, name), join(directory, '..'));
+    const urls = { peerUrls: [peerUrlOf(place)], clientUrl: clientUrlOf(place) };
+    const text = settingsText({
+      ...ownVariables({ name, ...urls, cluster, state: 'new' }, paths.dataDirectory),
+      ...tlsVariables('ETCD_', paths.tlsDirectory),
+      ...tlsVariables('ETCD_PEER_', paths.tlsDirectory),
+      ...FIRST_SETTINGS,
+    });
+    const isSame = old?.lines.join('\n') === text;
+    if (!isSame) plan.writes.push({ path, text, isKey: false });
+    plan.outcomes.push(`${old === undefined ? 'Created' : isSame ? 'Kept' : 'Rewrote'} ${path}`);
+  }
+  return plan;
+}
+
+const CLUSTER = 'ETCD_INITIAL_CLUSTER=';
+
+function listsCluster(lines: readonly string[], cluster: readonly string[]): boolean {
+  const listed = lines.findLast((line) => line.startsWith(CLUSTER))?.slice(CLUSTER.length) ?? '';
+  return unquoted(listed).split(',').sort().join() === cluster.toSorted().join();
+}

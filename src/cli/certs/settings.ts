@@ -1,0 +1,124 @@
+/**
+ * A member's complete settings, in a file of variables like Debian's `/etc/default/etcd`. systemd
+ * and a shell both read it. A `--config-file` would not do: it switches off all variables, and with
+ * them every line that an operator adds in an emergency.
+ */
+import { createHash } from 'node:crypto';
+import { lstatSync, readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { resolve, sep } from 'node:path';
+import { MEMBER_COMMON_NAME } from './holders.js';
+
+export type Variables = Readonly<Record<string, string>>;
+
+export const SETTINGS_FILE = 'etcd.env';
+
+/** What the members of `certs create` have in common. */
+export const FIRST_SETTINGS: Variables = {
+  ETCD_CLIENT_CERT_AUTH: 'true',
+  ETCD_PEER_CLIENT_CERT_AUTH: 'true',
+  ETCD_PEER_CERT_ALLOWED_CN: MEMBER_COMMON_NAME,
+  ETCD_AUTO_COMPACTION_RETENTION: '24h',
+};
+
+export interface Identity {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrl: string;
+  /** Items of `--initial-cluster`, its own too. */
+  readonly cluster: readonly string[];
+  readonly state: 'new' | 'existing';
+}
+
+/** Where a member has its files. */
+export interface Paths {
+  readonly dataDirectory: string;
+  readonly tlsDirectory: string;
+}
+
+export const isLoopback = (host: string): boolean =>
+  /^(?:localhost|\[?::1\]?|127\.[\d.]+)$/.test(host);
+
+/** Windows takes slashes too, and they need no quotes. */
+export const withSlashes = (path: string): string => path.replaceAll(sep, '/');
+
+/** For a member on a machine of its own. The data directory is that of deploy/etcd.service. */
+export const SERVICE_PATHS: Paths = {
+  dataDirectory: '/var/lib/etcd/default',
+  tlsDirectory: '/etc/etcd/tls',
+};
+
+/** A member on loopback, or beside others, runs without root: its certificates stay in `home`, and its data goes below `base`. */
+export const pathsInPlace = (name: string, home: string, base: string): Paths => ({
+  dataDirectory: withSlashes(resolve(base, `${name}.etcd`)),
+  tlsDirectory: withSlashes(resolve(home)),
+});
+
+export function ownVariables(identity: Identity, dataDirectory: string): Variables {
+  const { name, peerUrls, clientUrl, cluster, state } = identity;
+  const forClients = listenUrlOf(clientUrl);
+  const { protocol, hostname, port } = new URL(forClients);
+  // Commands on the member's own machine connect through loopback.
+  const hasLoopback = isLoopback(hostname) || hostname === '0.0.0.0';
+  const loopback = hasLoopback ? [] : [`${protocol}//127.0.0.1:${port}`];
+  return {
+    ETCD_NAME: name,
+    ETCD_DATA_DIR: dataDirectory,
+    ETCD_LISTEN_PEER_URLS: [...new Set(peerUrls.map(listenUrlOf))].join(),
+    ETCD_LISTEN_CLIENT_URLS: [forClients, ...loopback].join(),
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrls.join(),
+    ETCD_ADVERTISE_CLIENT_URLS: clientUrl,
+    ETCD_INITIAL_CLUSTER: cluster.join(),
+    ETCD_INITIAL_CLUSTER_STATE: state,
+  };
+}
+
+/** A member cannot listen on a DNS name. */
+function listenUrlOf(url: string): string {
+  const { hostname } = new URL(url);
+  const isAddress = hostname === 'localhost' || isIP(hostname.replace(/^\[|\]$/g, '')) !== 0;
+  return isAddress ? url : url.replace(/(?<=:\/\/)[^:]+/, '0.0.0.0');
+}
+
+/** `prefix` is `ETCD_` for the client port, and `ETCD_PEER_` for the peer port. */
+export const tlsVariables = (prefix: string, directory: string): Variables => ({
+  [`${prefix}CERT_FILE`]: `${directory}/tls.crt`,
+  [`${prefix}KEY_FILE`]: `${directory}/tls.key`,
+  [`${prefix}TRUSTED_CA_FILE`]: `${directory}/ca.crt`,
+});
+
+/** Quotes only where needed: `docker --env-file` would keep them. */
+export const lineOf = (variable: string, value: string): string =>
+  /^[\w@%+=:,./[\]-]*$/.test(value)
+    ? `${variable}=${value}`
+    : `${variable}="${value.replace(/["\\$`]/g, '\\$&')}"`;
+
+const headingOf = (body: string): string => {
+  const checksum = createHash('sha256').update(body).digest('hex').slice(0, 8);
+  return `# Written by kvorum, which does not overwrite it after an edit (checksum ${checksum}).\n`;
+};
+
+/** `notes` become comments at the end. */
+export function settingsText(variables: Variables, notes: readonly string[] = []): string {
+  const lines = Object.entries(variables).map(([variable, value]) => lineOf(variable, value));
+  const body = [...lines, ...notes.map((note) => `# ${note}`), ''].join('\n');
+  return headingOf(body) + body;
+}
+
+/** A file of settings that is there already. */
+export interface OldSettings {
+  readonly lines: readonly string[];
+  /** Also true for whatever kvorum has not written. */
+  readonly isEdited: boolean;
+}
+
+/** @throws the system's error if the file cannot be read */
+export function readSettings(path: string): OldSettings | undefined {
+  const entry = lstatSync(path, { throwIfNoEntry: false });
+  if (entry === undefined) return undefined;
+  if (!entry.isFile()) return { lines: [], isEdited: true };
+  const text = readFileSync(path, 'utf8');
+  if (text === '') return undefined;
+  const body = text.slice(text.indexOf('\n') + 1);
+  return { lines: text.split(/\r?\n/), isEdited: text !== headingOf(body) + body };
+}

@@ -1,0 +1,182 @@
+/** `--settings-file`: the complete settings of a member that joins, from those of a running one. */
+import { basename, dirname, join } from 'node:path';
+import { escapeInvisible } from '../../../base/invisible.js';
+import { reasonOf } from '../../../base/system-errors.js';
+import type { Member } from '../../../proto/generated/etcdserverpb.js';
+import { Inspect, type SettingsResponse } from '../../../proto/generated/kvorumpb.js';
+import { isPresent } from '../../certs/present.js';
+import {
+  FIRST_SETTINGS,
+  type Identity,
+  isLoopback,
+  ownVariables,
+  pathsInPlace,
+  readSettings,
+  SERVICE_PATHS,
+  settingsText,
+  tlsVariables,
+  type Variables,
+} from '../../certs/settings.js';
+import { writeAll } from '../../certs/writes.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
+import type { Connection } from '../connection.js';
+import { isUnknownMethod } from '../inspect-queries.js';
+import type { Session } from '../session.js';
+
+export interface Joiner {
+  readonly name: string;
+  readonly urls: readonly string[];
+  /** The members that it will find in the cluster. */
+  readonly others: readonly Member[];
+}
+
+/** root will run this file in a shell, so a server's answer may set nothing else. */
+const VARIABLE = /^(?:ETCD|AWS)_[A-Z\d_]+$/;
+/** With these, two members on one machine would write to the same file. */
+const OUTPUTS = ['ETCD_AUDIT_LOG', 'ETCD_LOG_OUTPUTS'];
+/** A second certificate for dialing, which one from `certs create` does not need. */
+const FOR_DIALING = /^ETCD_(?:PEER_)?CLIENT_(?:CERT|KEY)_FILE$/;
+
+/**
+ * Writes the file, and says what the new machine needs besides. This comes before the cluster is
+ * changed, so that no member is added without its file.
+ * @throws CommandError
+ */
+export async function writeSettingsFile(
+  session: Session,
+  connection: Connection,
+  path: string,
+  joiner: Joiner,
+): Promise<void> {
+  checkJoiner(joiner);
+  checkFile(path);
+  const source = await connection
+    .unary(Inspect.methods.settings, {}, session.commandTimeoutMs)
+    .catch((error: unknown) => {
+      if (!isUnknownMethod(error)) throw error;
+      return { name: '', variables: [], withheld: [] };
+    });
+  const { variables, notes } = settingsOf(joiner, source, path);
+  await writeAll([{ path, text: settingsText(variables, notes), isKey: false }]);
+  const from = source.name === '' ? '' : `, with the settings of ${escapeInvisible(source.name)}`;
+  session.terminal.writeError([`Wrote ${path}${from}`, ...notes, ''].join('\n'));
+}
+
+const refusal = (text: string): CommandError => new CommandError(EXIT.badArguments, text);
+
+function checkJoiner({ name, urls, others }: Joiner): void {
+  if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
+    throw refusal('--settings-file needs peer URLs with http or https');
+  }
+  const names = [name, ...others.map((other) => other.name)];
+  const unfit = names.find((each) => /[,=]/.test(each) || escapeInvisible(each) !== each);
+  if (name === '' || unfit !== undefined) {
+    throw refusal(`--initial-cluster cannot list the name "${escapeInvisible(unfit ?? '')}"`);
+  }
+  // Its settings would list the two as one member.
+  if (others.some((other) => other.name === name)) {
+    throw refusal(`a member is named ${name}: choose another name, or use "member replace"`);
+  }
+}
+
+function checkFile(path: string): void {
+  let isEdited: boolean | undefined;
+  try {
+    isEdited = readSettings(path)?.isEdited;
+  } catch (error) {
+    throw refusal(`cannot read ${path}: ${reasonOf(error)}`);
+  }
+  if (isEdited) {
+    throw refusal(
+      `${path} has been edited, or is not kvorum's: move it aside, or name another file`,
+    );
+  }
+}
+
+function settingsOf(
+  joiner: Joiner,
+  source: SettingsResponse,
+  path: string,
+): { variables: Variables; notes: string[] } {
+  const { name, urls, others } = joiner;
+  const identity = identityOf(joiner);
+  const host = hostOf(urls[0] ?? '');
+  const hasOwnMachine =
+    !isLoopback(host) && !others.some(({ peerUrls }) => peerUrls.map(hostOf).includes(host));
+  const home = dirname(path);
+  const hasCertificate = basename(home) === name && isPresent(join(home, 'tls.crt'));
+  const base = hasCertificate ? join(home, '..', '..') : home;
+  const paths = hasOwnMachine ? SERVICE_PATHS : pathsInPlace(name, home, base);
+  const tlsOf = (prefix: string, url = ''): Variables =>
+    hasCertificate && url.startsWith('https:') ? tlsVariables(prefix, paths.tlsDirectory) : {};
+  const own = {
+    ...ownVariables(identity, paths.dataDirectory),
+    ...tlsOf('ETCD_', identity.clientUrl),
+    ...tlsOf('ETCD_PEER_', urls[0]),
+  };
+  if (source.name === '') {
+    const note =
+      'The member that answered does not report its settings. Add those that the members share, such as ETCD_BACKUP_URL';
+    return { variables: { ...own, ...(hasCertificate ? FIRST_SETTINGS : {}) }, notes: [note] };
+  }
+  const isNeeded = (variable: string): boolean =>
+    !(variable in own) && !(hasCertificate && FOR_DIALING.test(variable));
+  const offered = source.variables.filter((each) => isNeeded(each.name));
+  const copied = offered.filter(
+    (each) =>
+      VARIABLE.test(each.name) &&
+      !/\p{Cc}/u.test(each.value) &&
+      (hasOwnMachine || !OUTPUTS.includes(each.name)),
+  );
+  const left = [
+    ...source.withheld.filter(isNeeded),
+    ...offered.flatMap((each) => (copied.includes(each) ? [] : each.name)),
+  ];
+  const needed = hasOwnMachine ? [...new Set(copied.flatMap(pathsIn))] : [];
+  const notes = [
+    ...(left.length === 0
+      ? []
+      : [`Not copied, so add what the new member needs: ${left.join(', ')}`]),
+    ...(needed.length === 0 ? [] : [`The new machine also needs ${needed.join(', ')}`]),
+  ];
+  const shared = Object.fromEntries(copied.map((each) => [each.name, each.value]));
+  return { variables: { ...own, ...shared }, notes: notes.map(escapeInvisible) };
+}
+
+const hostOf = (url: string): string => (URL.canParse(url) ? new URL(url).hostname : '');
+const portOf = (url: string): number => Number(/:(\d+)$/.exec(url)?.[1]);
+
+/** The files and directories that a member reads, or does not create. */
+function pathsIn({ name, value }: { name: string; value: string }): string[] {
+  if (/_(?:FILE|BUNDLE)$/.test(name)) return [value];
+  return [...value.matchAll(/(?:^file:\/\/|-key=)([^,]+)/g)].map(([, path = '']) => path);
+}
+
+/** Clients reach it as they reach a member with the same peer port, or else on the port below. */
+function identityOf({ name, urls, others }: Joiner): Identity {
+  const [peerUrl = ''] = urls;
+  const { protocol, hostname } = new URL(peerUrl);
+  const models = others.flatMap(({ peerUrls, clientUrls }) =>
+    clientUrls.flatMap((url) =>
+      /^https?:/.test(url) && URL.canParse(url) ? { peerUrls, url } : [],
+    ),
+  );
+  const twin = models.find(({ peerUrls }) => peerUrls.map(portOf).includes(portOf(peerUrl)));
+  const scheme = (twin ?? models[0])?.url.replace(/(?<=:).*/, '') ?? protocol;
+  // A cluster that serves clients only on loopback must not be opened to the network.
+  const isLocal = models.length > 0 && models.every(({ url }) => isLoopback(hostOf(url)));
+  const host = isLocal && !isLoopback(hostname) ? '127.0.0.1' : hostname;
+  const port = twin === undefined ? portOf(peerUrl) - 1 : portOf(twin.url);
+  const items = (member: string, list: readonly string[]): string[] =>
+    list.map((url) => `${member}=${url}`);
+  return {
+    name,
+    peerUrls: urls,
+    clientUrl: `${scheme}//${host}:${port}`,
+    cluster: [
+      ...others.flatMap((each) => items(each.name, each.peerUrls)),
+      ...items(name, urls),
+    ].sort(),
+    state: 'existing',
+  };
+}

@@ -1,0 +1,141 @@
+/** `member add` and `member replace` with `--settings-file`, against real members. */
+import assert from 'node:assert/strict';
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type TestContext } from 'node:test';
+import { variablesIn } from '../cli/certs/run.js';
+import { RunningCommand, runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
+import { startMember } from '../support/member.js';
+import { freePortPair } from '../support/ports.js';
+import { repositoryRoot } from '../support/repository.js';
+import { Cluster } from './support/cluster.js';
+
+const KVORUM = join(repositoryRoot, 'bin', 'kvorum');
+type Reachable = { clientAddress: string };
+const flagsFor = (member: Reachable): string[] => [
+  `--endpoints=${member.clientAddress}`,
+  '--command-timeout=60s',
+];
+const kvorum = (member: Reachable, ...words: string[]) =>
+  runCommand(KVORUM, [...flagsFor(member), ...words]);
+
+function startFrom(t: TestContext, file: string): RunningCommand {
+  const member = new RunningCommand('sh', ['-c', 'set -a && . "$0" && exec "$1"', file, KVORUM]);
+  t.after(async () => {
+    member.signal('SIGKILL');
+    await member.end();
+  });
+  return member;
+}
+
+test('a replacement starts from its file alone, and agrees with the others', async (t) => {
+  const directory = temporaryDirectory(t);
+  mkdirSync(join(directory, 'the backup'));
+  const flags = [`--backup-url=file://${directory}/the backup`, '--quota-backend-bytes=3G'];
+  const cluster = await Cluster.start(t, { size: 3, flags });
+  const [first, , lost] = cluster.members;
+  assert.ok(first !== undefined && lost !== undefined);
+  await lost.kill();
+  const file = join(directory, 'new.env');
+  const urls = `--peer-urls=http://127.0.0.1:${(await freePortPair()) + 1}`;
+  const replace = ['member', 'replace', lost.name, urls, `--settings-file=${file}`];
+  const command = new RunningCommand(KVORUM, [...flagsFor(first), ...replace]);
+  await command.waitForOutput('ETCD_INITIAL_CLUSTER_STATE="existing"', 60_000);
+  const member = startFrom(t, file);
+  const { exitCode, stdout, stderr } = await command.end();
+  assert.equal(exitCode, 0, stderr);
+  assert.match(stdout, /promoted in cluster/);
+  assert.ok(existsSync(join(directory, `${lost.name}.etcd`, 'member')));
+  member.signal('SIGTERM');
+  const { stderr: log } = await member.end();
+  assert.match(log, /"quota-backend-bytes":3000000000/);
+  assert.equal(variablesIn(file).ETCD_BACKUP_URL, `file://${directory}/the backup`);
+  assert.doesNotMatch(log, /is outdated|unrecognized/);
+});
+
+test('a file for another machine', async (t) => {
+  const directory = temporaryDirectory(t);
+  const first = await startMember(t, {
+    flags: [`--backup-url=file://${directory}`, '--leader-priority=3', '--max-learners=2'],
+  });
+  const file = join(directory, 'b.env');
+  // Not a loopback address, so it counts as another machine. But a dial stays on this one.
+  const peerUrl = `http://0.0.0.0:${(await freePortPair()) + 1}`;
+  const add = (name: string, url: string, path = file) =>
+    kvorum(
+      first,
+      'member',
+      'add',
+      name,
+      '--learner',
+      `--peer-urls=${url}`,
+      `--settings-file=${path}`,
+    );
+  const memberCount = async (): Promise<number> =>
+    (await kvorum(first, 'member', 'list')).stdout.trim().split('\n').length;
+
+  await t.test('bad input adds no member and writes no file', async () => {
+    const refusals: [RegExp, string, string, string?][] = [
+      [/a member is named/, first.name, peerUrl],
+      [/cannot list the name/, 'a,b', peerUrl],
+      [/cannot list the name/, 'a\nETCD_FORCE_NEW_CLUSTER', peerUrl],
+      [/Peer URLs already exists/, 'b', first.peerUrl],
+      [/http or https/, 'b', 'unix://b:1'],
+      [/is empty/, 'b', peerUrl, ''],
+      [/is not kvorum's/, 'b', peerUrl, directory],
+      [/cannot (?:read|write)/, 'b', peerUrl, join(KVORUM, 'b.env')],
+    ];
+    for (const [error, name, url, path] of refusals) {
+      assert.match((await add(name, url, path)).stderr, error);
+    }
+    assert.deepEqual([await memberCount(), existsSync(file)], [1, false]);
+  });
+
+  await t.test('the output is the usual one, and the notes say what is left to do', async () => {
+    const { stdout, stderr } = await add('b', peerUrl);
+    const printed = [...stdout.matchAll(/^(ETCD_\w+)="(.*)"$/gm)];
+    assert.match(stdout, /^Member +\w+ added as learner to cluster +\w+\n\n(?:ETCD_.*\n){4}$/);
+    const variables = variablesIn(file);
+    for (const [, name = '', value = ''] of printed) {
+      assert.deepEqual(variables[name]?.split(',').sort(), value.split(',').sort());
+    }
+    assert.equal(variables.ETCD_DATA_DIR, '/var/lib/etcd/default');
+    assert.match(variables.ETCD_LISTEN_CLIENT_URLS ?? '', /^http:\/\/127\.0\.0\.1:\d+$/);
+    assert.match(stderr, /^Not copied.*ETCD_LEADER_PRIORITY/m);
+    assert.ok(stderr.includes(`The new machine also needs ${directory}\n`));
+  });
+
+  await t.test('a member that is added already still gets its file', async () => {
+    const { stderr } = await add('b', peerUrl, `${file}.2`);
+    assert.match(stderr, /^Wrote [\s\S]*Peer URLs already exists/);
+    assert.equal(readFileSync(`${file}.2`, 'utf8'), readFileSync(file, 'utf8'));
+  });
+
+  await t.test('an edited file stays, and so does the cluster', async () => {
+    appendFileSync(file, 'ETCD_UI=true\n');
+    const before = readFileSync(file, 'utf8');
+    assert.match((await add('c', 'http://127.0.0.1:2')).stderr, /has been edited/);
+    assert.deepEqual([await memberCount(), readFileSync(file, 'utf8')], [2, before]);
+  });
+
+  await t.test('with authentication, only root gets the settings', async () => {
+    for (const line of ['user add root:r', 'user add shop:s', 'auth enable']) {
+      await kvorum(first, ...line.split(' '));
+    }
+    const ask = async (name: string, password: string): Promise<string> => {
+      const post = (path: string, body: object, headers = {}) =>
+        fetch(`${first.clientUrl}/v3/${path}`, {
+          method: 'POST',
+          body: JSON.stringify(body),
+          headers,
+        });
+      const { token } = JSON.parse(
+        await (await post('auth/authenticate', { name, password })).text(),
+      );
+      return (await post('kvorum/settings', {}, { authorization: token })).text();
+    };
+    assert.match(await ask('root', 'r'), /ETCD_BACKUP_URL/);
+    assert.match(await ask('shop', 's'), /permission denied/);
+  });
+});
