@@ -1,5 +1,6 @@
 /**
- * deploy/etcd.service under a real systemd, with the commands of docs/install.md and docs/emergencies-systemd.md.
+ * deploy/etcd.service under a real systemd, with the commands of docs/tutorial.md, docs/install.md and
+ * docs/emergencies-systemd.md.
  * docs/testing.md lists what it needs.
  *
  *   npm run test:systemd
@@ -13,19 +14,27 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { examplesOf } from '../../docs/examples.js';
-import { assertOneCluster, type Host, recipeIn, UNDER_SYSTEMD } from '../../docs/recipes.js';
+import {
+  assertOneCluster,
+  type Host,
+  recipeIn,
+  threeMachines,
+  UNDER_SYSTEMD,
+} from '../../docs/recipes.js';
 import { CleanupList } from '../../support/cleanup.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { findOnPath } from '../../support/programs.js';
 import { repositoryRoot } from '../../support/repository.js';
+import { run } from '../image/host.js';
 import { Machine, ownCgroup } from './machine.js';
 import { makeRoot } from './root.js';
+import { addOperatorsFiles, describeTutorial, TUTORIAL_PROGRAMS } from './tutorial.js';
 
 const { values: options } = parseArgs({ options: { base: { type: 'string' } } });
 const obstacles = [
   ...(process.getuid?.() === 0 ? [] : ['it needs root']),
   ...(ownCgroup() === undefined ? ['it needs cgroup v2, alone or beside v1'] : []),
-  ...['debootstrap', 'ip', 'unshare', 'nsenter'].flatMap((name) =>
+  ...['debootstrap', 'ip', 'unshare', 'nsenter', ...TUTORIAL_PROGRAMS].flatMap((name) =>
     findOnPath(name) ? [] : `${name} is not on PATH`,
   ),
 ];
@@ -37,7 +46,10 @@ for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, () => void cleanup.run().finally(() => process.exit(1)));
 }
 const root = join(temporaryDirectory(cleanup), 'root');
-before(() => makeRoot(options.base ?? join(homedir(), '.cache', 'kvorum-images'), root));
+before(() => {
+  makeRoot(options.base ?? join(homedir(), '.cache', 'kvorum-images'), root);
+  addOperatorsFiles(root);
+});
 after(() => cleanup.run());
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
@@ -61,6 +73,8 @@ const settings = (...lines: string[]): string => write('/etc/default/etcd', line
 /** What `systemctl edit etcd` does. */
 const edit = (...lines: string[]): string =>
   `${write(`${UNITS}/etcd.service.d/override.conf`, lines)}\nsystemctl daemon-reload`;
+
+describeTutorial(cleanup, root);
 
 describe('a fresh machine', () => {
   const machine = new Machine(cleanup, root, 'fresh');
@@ -206,20 +220,22 @@ const second = new Machine(cleanup, root, 'master2');
 const third = new Machine(cleanup, root, 'master3');
 const all = [first, second, third];
 
-const EXAMPLE = read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [];
-/** For the tests of boots and recoveries, whose commands have no flags for TLS. */
-const PLAIN_EXAMPLE = EXAMPLE.filter((line) => !/_CERT_|_FILE=/.test(line)).map((line) =>
-  line.replaceAll('https:', 'http:'),
-);
+const BY_HAND = threeMachines();
 
-/** Boots the three with the settings of the unit's comment. The first has a cable to each other. */
-async function bootThree(example = PLAIN_EXAMPLE): Promise<void> {
+/**
+ * Boots the three with the settings that `certs create` writes, but without TLS: the commands for
+ * recoveries have no flags for it. The first has a cable to each other.
+ */
+async function bootThree(): Promise<void> {
+  const directory = temporaryDirectory(cleanup);
+  run('sh', ['-c', `cd "$0"; "$1"/${BY_HAND.create}`, directory, join(repositoryRoot, 'bin')]);
   for (const [index, machine] of all.entries()) {
-    const own = (line: string): string =>
-      line.includes('CLUSTER') ? line : line.replace(/(?<=master|10\.0\.0\.)1/, `${index + 1}`);
+    const lines = readFileSync(join(directory, 'certs', machine.name, 'etcd.env'), 'utf8')
+      .replaceAll('https:', 'http:')
+      .split('\n');
     await machine.boot();
     await machine.setAddress(`10.0.0.${index + 1}`);
-    await machine.run(settings(...example.map(own)));
+    await machine.run(settings(...lines.filter((line) => !/_CERT_|_FILE=/.test(line))));
     if (machine !== first) await first.connect(machine);
   }
 }
@@ -291,28 +307,25 @@ describe('three machines', () => {
   });
 });
 
-describe("the same three with the certificates of the unit's comment", () => {
-  const [install = ''] = /(?<=^# {3}sudo )install .*/m.exec(read('deploy/etcd.service')) ?? [];
-  const steps = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
-  const { renew } = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
-  const check = `${steps.check} --check --ignore=disk_slow,disk_low`;
+describe('the same three, set up by hand with TLS', () => {
+  const renewal = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
+  const check = `${BY_HAND.check} --check --ignore=disk_slow,disk_low`;
   after(() => Promise.all(all.map((machine) => machine.cutPower())));
-  before(() => bootThree(EXAMPLE));
-
-  async function installCertificates(): Promise<void> {
+  before(async () => {
+    await bootThree();
+    const key = await first.run(`mkdir -p .ssh; echo StrictHostKeyChecking no > .ssh/config
+      ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/*.pub`);
     for (const machine of all) {
-      const copy = await first.run(`tar -cz certs/${machine.name} | base64`);
-      await machine.run(
-        `base64 -d <<< '${copy}' | tar -xz\n${install.replace('master1', machine.name)}`,
-      );
+      await machine.run(`mkdir -p .ssh; echo '${key}' > .ssh/authorized_keys; systemctl start ssh`);
     }
-  }
+  });
 
   test('form a cluster that is closed', async () => {
     for (const machine of all) await machine.run('systemctl stop etcd; rm -r /var/lib/etcd/*');
-    await first.run(steps.create);
-    await installCertificates();
-    await Promise.all(all.map((machine) => machine.run('systemctl start etcd')));
+    await first.run(`${BY_HAND.create}\n${BY_HAND.copy}`);
+    await Promise.all(
+      all.map((machine) => machine.run(`cd certs/${machine.name}\n${BY_HAND.service}`)),
+    );
     await first.until(check);
     assert.doesNotMatch(await first.run(check), /open_to_network/);
     const stranger = 'kvorum get a --endpoints=https://10.0.0.2:2379 --cacert=certs/ca.crt';
@@ -321,8 +334,7 @@ describe("the same three with the certificates of the unit's comment", () => {
 
   test('take renewed certificates without a restart', async () => {
     const pid = await second.run(show('MainPID'));
-    await first.run(renew);
-    await installCertificates();
+    await first.run(`${renewal.renew}\n${renewal.copy}`);
     const script = `const read = (name) => fs.readFileSync("certs/" + name);
       const files = { ca: read("ca.crt"), cert: read("root/tls.crt"), key: read("root/tls.key") };
       const renewed = new (require("crypto").X509Certificate)(read("master2/tls.crt")).serialNumber;

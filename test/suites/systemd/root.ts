@@ -8,8 +8,11 @@ import { run } from '../image/host.js';
 /** Debian's etcd is only fetched: machines have no network, and not all of them want it. */
 const INSTALL = `
   export DEBIAN_FRONTEND=noninteractive TMPDIR=/tmp
+  # conda-forge's Node.js brings its own OpenSSL, which Debian's programs must not load.
+  sed -i /local/d /etc/ld.so.conf.d/*.conf
   apt-get update
-  apt-get install -y --no-install-recommends systemd dbus sudo procps iproute2
+  apt-get install -y --no-install-recommends systemd dbus sudo procps iproute2 openssl openssh-server rsync
+  systemctl disable ssh
   apt-get install -y --no-install-recommends --download-only etcd-server
   # conda-forge's Node.js looks for this file where it was installed, which may be a hidden home.
   echo DefaultEnvironment=OPENSSL_CONF=/dev/null >> /etc/systemd/system.conf
