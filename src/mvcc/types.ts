@@ -379,6 +379,8 @@ export interface WatchCreated {
 export interface WatchSink {
   /** Identifies the client's connection. */
   readonly connection?: object;
+  /** The client has opened the stream with `hasleader`, as every API server does. It never changes. */
+  readonly requiresLeader?: boolean;
   /** Responses without events have filled its buffer, so it wants no progress that was not requested. */
   readonly isFull?: boolean;
   /**

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { Etcd3, EtcdLockFailedError, type IKeyValue } from 'etcd3';
+import { proxyFor } from '../proxy/support/start-proxy.js';
 import { CleanupList } from '../support/cleanup.js';
 import { type Member, startMember } from '../support/member.js';
 
@@ -35,6 +36,26 @@ suite('the etcd3 client', () => {
     for (const timer of timers) timer.unref();
     isOver = true;
   });
+
+  // It sends every get with a limit of 1 and every watch with progress_notify, as an API server reads and watches.
+  for (const way of ['directly', 'through the proxy']) {
+    test(`a get does not wake the watcher of the prefix with that name, ${way}`, async (t) => {
+      const hosts =
+        way === 'directly' ? member.clientUrl : (await proxyFor(t, [member.clientAddress])).address;
+      const own = new Etcd3({ hosts });
+      t.after(() => own.close());
+      const { header } = await own.put(`/${way}/first`).value('');
+      const watch = own.watch().prefix(`/${way}/`).withPreviousKV().startRevision(header.revision);
+      const counts: number[] = [];
+      const watcher = watch.watcher().on('data', ({ events }) => counts.push(events.length));
+      await once(watcher, 'put');
+      await own.put('status').value('');
+      await own.get(`/${way}`);
+      await Promise.all([once(watcher, 'put'), own.put(`/${way}/last`).value('').exec()]);
+      await watcher.cancel();
+      assert.deepEqual(counts, [1, 1]);
+    });
+  }
 
   test('put and get, as string, number, JSON and buffer', async () => {
     await client.put('kv/text').value('bar');

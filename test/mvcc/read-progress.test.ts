@@ -10,7 +10,11 @@ async function start(t: TestContext) {
   const store = await openStore(new MemoryStore());
   t.after(() => store.close());
   const watch = (more: Partial<WatchRequest> = {}) => {
-    const sink = Object.assign(new Recorder(), { connection: {}, isFull: false });
+    const sink = Object.assign(new Recorder(), {
+      connection: {},
+      requiresLeader: true,
+      isFull: false,
+    });
     const stream = store.openWatchStream(sink);
     stream.create(watchRequest('a/', { end: 'a0', progressNotify: true, ...more }));
     const read = (key = 'a') => {

@@ -150,6 +150,7 @@ export class PartWatcher {
     this.#watched.push(watched);
     const client = this.#dice.pick(this.#clients());
     const stream = client?.open(Watch.methods.watch.path, {
+      requiresLeader: range.key === 'group/',
       take: (message) => this.#take(watched, WatchResponse.decode(message)),
       ended: () => {
         watched.isOver = true;

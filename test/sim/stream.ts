@@ -16,6 +16,8 @@ const WINDOW_MESSAGES = 2;
 
 /** Whoever has opened a stream. */
 export interface StreamClient {
+  /** As an API server does. Only such a stream gets progress after a read of the revision. */
+  readonly requiresLeader?: boolean;
   take(message: Buffer): void;
   /** Once, with an error's text and code if there was one; not if the client has ended the stream. */
   ended(reason: string, code: number): void;
@@ -46,7 +48,7 @@ export class SimStream {
     this.#client = client;
     this.#forgetEnd = process.atEnd(() => this.#end('connection closed', GrpcCode.unavailable));
     this.#receiver = method.open({
-      metadata: () => undefined,
+      metadata: (name) => (name === 'hasleader' && client.requiresLeader ? 'true' : undefined),
       client: identity,
       write: (message) => this.#write(this.#bytesOf(message)),
       end: (error) => {

@@ -49,6 +49,7 @@ export class WatchSession implements MemberFacts {
     this.#noteRights();
     if (user !== 'root') server.auth.observe({ changed: () => this.#noteRights() });
     this.stream = this.client.open(Watch.methods.watch.path, {
+      requiresLeader: user === 'user',
       take: (message) => this.#take(message),
       ended: (reason) => {
         this.isOver = true;

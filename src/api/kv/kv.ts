@@ -311,7 +311,8 @@ class KvHandlers {
 
 /**
  * How kube-apiserver 1.31 to 1.38 reads the current revision (`GetCurrentResourceVersion` in k8s.io/apiserver): it
- * gets one key that does not exist, with a limit of 1. An ordinary get has no limit.
+ * gets one key that does not exist, with a limit of 1. Some clients send every get like that, so `ReadProgress`
+ * also looks at the watch.
  */
 function asksForRevision(
   request: RangeRequest,

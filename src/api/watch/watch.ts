@@ -63,6 +63,7 @@ export function watchMethods(
 /** One Watch stream of a client. Passes its requests to the watch hub, and the hub's events to the client. */
 class WatchCall implements StreamReceiver, WatchSink {
   readonly connection: object;
+  readonly requiresLeader: boolean;
   isFull = false;
   readonly #server: KvorumServer;
   readonly #headers: ResponseHeaders;
@@ -88,6 +89,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#rights = new WatchRights(server, call);
     this.#allowance = allowance;
     this.connection = call.client ?? call;
+    this.requiresLeader = call.metadata('hasleader') === 'true';
     this.#onClosed = onClosed;
     this.#headers = headers;
     this.#call = call;

@@ -12,9 +12,13 @@ const SLOTS = 64 * 256;
 
 const slotOf = (length: number, lastByte: number): number => (length * 256 + lastByte) % SLOTS;
 
-/** `a` for a watcher of the prefix `a/` that wants progress notifications. */
-function nameOf({ progressNotify, range }: Watcher): string | undefined {
-  if (!progressNotify || !range.start.endsWith('/')) return undefined;
+/**
+ * `a` for an API server's watcher of the prefix `a/`: it wants progress notifications, and requires a leader.
+ * The npm client etcd3 reads and watches alike, and passes notifications to its program, but requires no leader.
+ * `prevKv` is no sign, since kube-apiserver 1.38 can watch without it.
+ */
+function nameOf({ progressNotify, owner, range }: Watcher): string | undefined {
+  if (!progressNotify || !owner.sink.requiresLeader || !range.start.endsWith('/')) return undefined;
   const name = range.start.slice(0, -1);
   return range.end === `${name}0` ? name : undefined;
 }
