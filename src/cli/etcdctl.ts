@@ -66,7 +66,10 @@ export async function runEtcdctl(
 }
 
 function describeUnreachable(reason: string): string {
-  return `No server was reached (${reason}). Is it running? Set its address with --endpoints.`;
+  const hint = /closed the connection|ECONNRESET|EPIPE/.test(reason)
+    ? 'The member may be out of service: see `kvorum status`, or add other members to --endpoints.'
+    : 'Is it running? Set its address with --endpoints.';
+  return `No server was reached (${reason}). ${hint}`;
 }
 
 function logTo(terminal: Terminal) {

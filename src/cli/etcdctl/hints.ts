@@ -10,8 +10,9 @@ const HINTS: readonly (readonly [answer: string, hint: string])[] = [
   ],
   [
     'mvcc: database space exceeded',
-    'Delete keys that are not needed, then run: compaction, defrag --cluster, alarm disarm. ' +
-      '`endpoint status` shows if memory has run out.',
+    // The error does not say what is full, and each cause has another remedy.
+    '`kvorum status --cluster` shows if the store, the memory or a disk is full, and what to do. ' +
+      'Otherwise a prefix or role has reached its quota: see `kvorum quota list`.',
   ],
   [
     'user name is empty',
@@ -23,7 +24,8 @@ const HINTS: readonly (readonly [answer: string, hint: string])[] = [
   ],
   [
     'unhealthy cluster',
-    'Members can only be changed while the others are running: check `endpoint health --cluster`.',
+    'This change needs more members that have been running for five seconds. ' +
+      'Check `kvorum status --cluster`, and try again.',
   ],
 ];
 
