@@ -236,11 +236,16 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
   return joinAdvice('replace', options, `${setAside(options, situation)} && `);
 }
 
-/** Advice for initial members that were restored from different snapshots. */
-export function oneSnapshotAdvice(options: ServerOptions, unixMs: number): string {
+/**
+ * Advice for initial members that were restored to different states. The data does not show whether a snapshot or a backup
+ * was its source. Only the operator can choose: the latest state may include what the restore was to undo.
+ */
+export function oneStateAdvice(options: ServerOptions, unixMs: number): string {
   const source = `snapshot restore FILE ${RAISE_REVISIONS}`;
   return (
-    'if no leader is elected, stop all members, copy the snapshot with the highest revision to each as FILE, ' +
+    'if no leader is elected, stop all members, and choose the state to keep; ' +
+    'if it is from a backup, move the data aside on each, and repeat "etcdutl backup restore" there with the options that it has printed for that state; ' +
+    'if it is from a snapshot, copy that to each as FILE, ' +
     `and on each run what its log prints: ${restoreLine(source, options, { hasLog: true, unixMs })}`
   );
 }

@@ -4,7 +4,7 @@ import { formatId } from '../membership/index.js';
 import type { NodeId } from '../raft/index.js';
 import type { ServerOptions } from '../server/options.js';
 import { clusterIdOf } from '../server/state/initial-cluster.js';
-import { oneSnapshotAdvice } from './advice.js';
+import { oneStateAdvice } from './advice.js';
 import type { Identified } from './identity.js';
 import type { OwnData } from './landmarks.js';
 import { isJustRestored } from './own-timeline.js';
@@ -70,16 +70,19 @@ export class RestoreWarnings {
     // Other flags than those of the restore would give a command that makes another cluster.
     const toRestore =
       clusterIdOf(this.#options) === log.clusterId
-        ? oneSnapshotAdvice(this.#options, scope.unixMs())
-        : 'restore all members from one snapshot, with the same options';
+        ? oneStateAdvice(this.#options, scope.unixMs())
+        : 'restore all members from one snapshot or one moment of the backup, with the same options';
     const toReplace =
       'the others have served since their restore, and another one would lose their writes: "kvorum status --cluster" prints the steps';
     const advice = hasServed ? toReplace : toRestore;
-    logger.warn('this member and another were restored from different snapshots', {
-      'restored-revision': this.#revision,
-      'remote-peer-id': formatId(peer.id),
-      'remote-restored-revision': theirs,
-      advice,
-    });
+    logger.warn(
+      'this member and another were restored from different snapshots or moments of a backup',
+      {
+        'restored-revision': this.#revision,
+        'remote-peer-id': formatId(peer.id),
+        'remote-restored-revision': theirs,
+        advice,
+      },
+    );
   }
 }

@@ -196,26 +196,26 @@ function restoredAt(revisions: Record<string, number>): EndpointReport[] {
 test('members with different snapshots get their revisions, and the steps to use one', () => {
   const reports = restoredAt({ a: 5, b: 7, c: 6 });
   assert.deepEqual(stepsIn(ofCluster(...reports)), [
-    'Members were restored from different snapshots, and ignore each other:',
+    'Members were restored from different snapshots or moments of a backup, and ignore each other:',
     '  b at http://b:2380: revision 7',
     '  c at http://c:2380: revision 6',
     '  a at http://a:2380: revision 5',
-    'Use one snapshot for all. With the same --bump-revision, the newest is that of b at http://b:2380.',
-    '  1. Stop c at http://c:2380, a at http://a:2380.',
+    'Choose the state to keep. With the same --bump-revision, that of b at http://b:2380 is the latest, but it may include what the restore was to undo.',
+    '  1. Stop the members that have another revision.',
     '  2. Move the data aside there.',
-    '  3. Restore that snapshot there, with the same --bump-revision. From a backup, use the options that its restore has printed.',
+    '  3. Repeat there the restore of a member that you keep: `backup restore` with the options that it has printed, or `snapshot restore` with its file and --bump-revision.',
     '  4. Start what you have stopped.',
   ]);
   assert.match(
     ofEndpoint(reports[0] ?? assert.fail()),
-    /b at \S+: revision 7\n {2}c at \S+: revision 6\n {2}the member at http:\/\/a:2380: revision 5\nUse one/,
+    /b at \S+: revision 7\n {2}c at \S+: revision 6\n {2}the member at http:\/\/a:2380: revision 5\nChoose the/,
   );
 });
 
-test('those that have the newest snapshot keep running', () => {
+test('each member is listed with its revision, so that those with the chosen one can keep running', () => {
   assert.match(
     ofCluster(...restoredAt({ a: 7, b: 7, c: 6, d: 6, e: 5 })),
-    /^ {2}1\. Stop c at \S+, d at \S+, e at \S+\.$/m,
+    /a at \S+: revision 7\n +b .* 7\n +c .* 6\n +d .* 6\n +e .* 5\nChoose /,
   );
 });
 

@@ -6,9 +6,10 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { BlankPeerHandler } from '../../src/http/index.js';
 import { createMessage, MessageType } from '../../src/raft/index.js';
-import { connect } from '../backup/saved.js';
+import { connect, untilSaved } from '../backup/saved.js';
 import { CLUSTER_ID, TestMember } from '../peer/support/test-member.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -19,10 +20,11 @@ import { waitUntil } from '../support/wait.js';
 
 const PATIENT = 'export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s';
 
-async function type(command: string): Promise<void> {
+async function type(command: string): Promise<string> {
   const script = `PATH=${join(repositoryRoot, 'bin')}:$PATH; ${PATIENT}; ${command}`;
-  const { exitCode, stderr } = await runCommand('sh', ['-c', script], { timeoutMs: 0 });
+  const { exitCode, stdout, stderr } = await runCommand('sh', ['-c', script], { timeoutMs: 0 });
   assert.equal(exitCode, 0, stderr);
+  return stdout;
 }
 
 test('a member without data notes who dials it, and at which address', async (context) => {
@@ -196,7 +198,7 @@ for (const adviser of ['status', 'log']) {
           `--endpoints=${members.map(({ clientUrl }) => clientUrl)}`,
         ];
         const steps =
-          /b at \S+: revision 4\n.*: revision 3\n.*: revision 2\nUse one snapshot .* of b at .*\n +1\. Stop c at \S+, a at/;
+          /b at \S+: revision 4\n.*: revision 3\n.*: revision 2\nChoose the state .* of b at .*\n +1\. Stop the members that have another revision/;
         await waitUntil('the steps', async () =>
           steps.test((await runCommand(join(repositoryRoot, 'bin', 'kvorum'), words)).stdout),
         );
@@ -211,3 +213,38 @@ for (const adviser of ['status', 'log']) {
     }
   });
 }
+
+test('members that were restored to different moments of a backup keep the earlier one, if the operator chooses it', async (context) => {
+  const { a, b, flags, stopAll } = await threeMembers(context);
+  const url = pathToFileURL(temporaryDirectory(context)).href;
+  const restore = ({ name, dataDirectory, peerUrl }: Member, moment: string) => {
+    rmSync(dataDirectory, { recursive: true });
+    const own = `--name=${name} --initial-advertise-peer-urls=${peerUrl} ${flags[0]}`;
+    return type(`etcdutl backup restore '${url}' ${moment} --data-dir='${dataDirectory}' ${own}`);
+  };
+  try {
+    flags.push(`--backup-url=${url}`);
+    await Promise.all([a.start(), b.start()]);
+    const revision = await connect(context, a).put('key', 'good');
+    await untilSaved(url, revision);
+    await untilSaved(url, await connect(context, a).put('key', 'mistake'));
+    await stopAll();
+    const [first] = await Promise.all([restore(a, `--revision=${revision}`), restore(b, '')]);
+    const starts = [a, b].map((member) => member.start().catch(() => {}));
+    const advice =
+      /choose the state to keep; if it is from a backup, .* repeat \\"etcdutl backup restore/;
+    await waitUntil('the advice', () => advice.test(a.output) && advice.test(b.output));
+    const words = ['status', '--cluster', `--endpoints=${a.clientUrl},${b.clientUrl}`];
+    await waitUntil('the steps', async () =>
+      /Choose the state to keep.*`backup restore` with the options/s.test(
+        (await runCommand(join(repositoryRoot, 'bin', 'kvorum'), words)).stdout,
+      ),
+    );
+    await Promise.all([b.kill(), starts[1]]);
+    await restore(b, /restore the other members with (.*)/.exec(first)?.[1] ?? assert.fail(first));
+    await Promise.all([b.start(), starts[0]]);
+    assert.equal(`${(await connect(context, b).get('key'))?.value}`, 'good');
+  } finally {
+    await stopAll();
+  }
+});

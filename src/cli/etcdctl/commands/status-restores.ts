@@ -1,4 +1,4 @@
-/** Recognizes members that were restored from different snapshots, as from each machine's own. */
+/** Recognizes members that were restored to different states: from each machine's own snapshot, or to different moments of a backup. */
 import type { OtherMember } from '../../../proto/generated/kvorumpb.js';
 import type { EndpointReport } from '../output/result.js';
 import { placesText } from './status-choices.js';
@@ -48,17 +48,16 @@ export function differentSnapshotsOf(
 
 export function differentSnapshotsLines({ members, areAllUnused }: DifferentSnapshots): string[] {
   const cause = [
-    'Members were restored from different snapshots, and ignore each other:',
+    'Members were restored from different snapshots or moments of a backup, and ignore each other:',
     ...members.map(({ label, revision }) => `  ${label}: revision ${revision}`),
   ];
   if (!areAllUnused) return cause;
-  const behind = members.filter(({ revision }) => revision !== members[0]?.revision);
   return [
     ...cause,
-    `Use one snapshot for all. With the same --bump-revision, the newest is that of ${members[0]?.label}.`,
-    `  1. Stop ${behind.map(({ label }) => label).join(', ')}.`,
+    `Choose the state to keep. With the same --bump-revision, that of ${members[0]?.label} is the latest, but it may include what the restore was to undo.`,
+    '  1. Stop the members that have another revision.',
     '  2. Move the data aside there.',
-    '  3. Restore that snapshot there, with the same --bump-revision. From a backup, use the options that its restore has printed.',
+    '  3. Repeat there the restore of a member that you keep: `backup restore` with the options that it has printed, or `snapshot restore` with its file and --bump-revision.',
     '  4. Start what you have stopped.',
   ];
 }
