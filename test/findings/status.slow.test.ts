@@ -290,4 +290,15 @@ test('an etcd is judged by its status, and named by a kvorum beside it', async (
   const full = await status(etcd, '--check');
   assert.match(full.stdout, /CRITICAL store_full/);
   assert.equal(full.exitCode, 2);
+  const commands = [...full.stdout.matchAll(/`etcdctl (.*?)`/g)].map(([, line = '']) => line);
+  assert.deepEqual(commands, ['defrag', 'alarm disarm']);
+  for (const line of commands) {
+    const words = [
+      `--endpoints=${etcd.clientAddress}`,
+      '--command-timeout=60s',
+      ...line.split(' '),
+    ];
+    await runCommand(join(repositoryRoot, 'bin', 'etcdctl'), words);
+  }
+  await etcd.client.put('key', 'value');
 });

@@ -321,7 +321,18 @@ function infer(status: StatusResponse, witness = '', backup = ''): Told {
     backup_damaged: /cannot be restored: (.*)/.exec(backup)?.[1],
   });
   const verdict = 'this server lists no findings itself; its leader, alarms and size were checked';
-  return { verdict, findings, restricted: false };
+  return { verdict, findings: findings.map(withStepsOfEtcd), restricted: false };
+}
+
+/** Unlike kvorum, an etcd neither shrinks its file nor clears its alarm by itself. */
+function withStepsOfEtcd(finding: Finding): Finding {
+  const { name, advice } = finding;
+  if (name !== 'store_full' && name !== 'quota_low') return finding;
+  const disarm = name === 'store_full' ? ', and `etcdctl alarm disarm`' : '';
+  return {
+    ...finding,
+    advice: `${advice} An etcd then needs \`etcdctl defrag\` on one member after the other${disarm}.`,
+  };
 }
 
 function parseFindings(text: string): Told | undefined {
