@@ -78,7 +78,7 @@ const CASES: [string, Parameters<typeof verdict>, RegExp][] = [
   ['no key after encryption was switched on', [SECRET, PLAIN, { [OTHER]: KEY2 }], /^written warning: .*provider identity/],
   ['a key that is newer than all other objects', [SECRET, KEY2, { [OTHER]: KEY1 }, { ownRevision: 11 }], /^written warning/],
   ['a key without anything to compare', [SECRET, KEY1, {}], /^written warning: .*whose encryption/],
-  ['a plain Secret without anything to compare', [SECRET, PLAIN, {}], /^written warning: .*whose encryption/],
+  ['a plain Secret without anything to compare', [SECRET, PLAIN, {}], /^written warning: 1 key not encrypted, with no other Secret/],
   ["a KMS's key that is in use", [SECRET, kms('1'), { [OTHER]: kms('1') }], /^written$/],
   ["a KMS's rotated key", [SECRET, kms('1'), { [OTHER]: kms('2') }], /^written warning: .*KMS's key 1,/],
   ['a KMS that was given up', [SECRET, kms('1'), { [OTHER]: KEY1 }], /^kept out .*kms:v2:vault, while/],
@@ -151,6 +151,13 @@ test('a resource is read once, and other data causes no reads', async () => {
     await encodings.admits(entry(SECRET + at, KEY1.replace('aescbckey', `${at}`)), undefined);
   assert.deepEqual(reads, ['/namespaces/', '/registry/namespaces/', '/registry/secrets/']);
   assert.match(encodings.describe(), /80 keys left out, in further encodings/);
+});
+
+test('the only Secret of a cluster without encryption brings no call to change the API server', async () => {
+  const encodings = new ObjectChecks(stateOf({}), {});
+  await encodings.admits(entry(SECRET, PLAIN), undefined);
+  assert.match(encodings.describe(), /are fine unless the API server encrypts Secrets/);
+  assert.doesNotMatch(encodings.describe(), /restart|cannot decode/);
 });
 
 test('a user who may not read the others gets a warning', async () => {

@@ -16,6 +16,9 @@ const ADVICE = {
     BREAKS_LISTS,
     "Check that the API server's --encryption-provider-config can read these. If not, add their key or provider, and restart every kube-apiserver.",
   ],
+  plain: [
+    'Secrets without encryption are fine unless the API server encrypts Secrets. Then its --encryption-provider-config needs the provider identity, or every list of Secrets fails.',
+  ],
   compression: [
     BREAKS_LISTS,
     'Check that every kube-apiserver is 1.38 or later. Earlier ones cannot read compressed objects.',
@@ -171,7 +174,8 @@ export class Encodings {
           'encryption',
           'not encrypted, unlike the others. Only the provider identity reads them',
         );
-      if (resource === 'secrets/') return UNCONFIRMED;
+      if (resource === 'secrets/')
+        return unsure('plain', 'not encrypted, with no other Secret to compare');
     }
     return undefined;
   }
