@@ -39,12 +39,20 @@ function adviceForAddress(error: ListenError, config: Config): string | undefine
         `another program is using this address: stop it, or choose another address with ${flag}`
       );
     case 'EACCES':
-      return `only root can use ports below 1024: choose a higher one with ${flag}`;
+      return adviceForRefusal(error, flag);
     case 'EADDRNOTAVAIL':
       return `this machine has no such address: give ${flag} one of its own, or 0.0.0.0 for all`;
     default:
       return undefined;
   }
+}
+
+function adviceForRefusal({ address, port = 0 }: ListenError, flag: string): string {
+  // Node.js reports a Unix socket with the port -1.
+  if (port < 0)
+    return `this user may not create the socket ${address}: choose a writable directory with ${flag}`;
+  if (port < 1024) return `only root can use ports below 1024: choose a higher one with ${flag}`;
+  return `the system reserves or forbids this port: choose another one with ${flag}`;
 }
 
 /** A URL on which the member wants to listen. */

@@ -190,6 +190,15 @@ test('the command to try has the flags that this server asks for', async () => {
 
 const systemError = (fields: object): Error => Object.assign(new Error('failed'), fields);
 
+test('only a refused port below 1024 is said to need root', async () => {
+  const config = await configOf();
+  const refused = (address: string, port: number) =>
+    adviceFor(systemError({ syscall: 'listen', code: 'EACCES', address, port }), config) ?? '';
+  assert.match(refused('127.0.0.1', 443), /only root/);
+  assert.match(refused('127.0.0.1', 2380), /forbids this port: .* --listen-peer-urls/);
+  assert.match(refused('/run/etcd.sock', -1), /may not create the socket \/run\/etcd.sock/);
+});
+
 test('advice names the flag that a failure is about', async () => {
   const config = await configOf('--data-dir=/data', '--wal-dir=/log', '--cert-file=/server.crt');
   const inUse = { syscall: 'listen', code: 'EADDRINUSE' };
