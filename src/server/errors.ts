@@ -10,8 +10,8 @@ export class DataDirectoryError extends Error {
 
 /** The advice if a part of the data is missing. */
 export const REPLACE_MEMBER =
-  'remove this member with "etcdctl member remove", empty its data directory and add it again with ' +
-  '"etcdctl member add"; a cluster of one is restored from a snapshot';
+  'remove this member with "etcdctl member remove", and only if that succeeds, move its data aside and add it again with ' +
+  '"etcdctl member add"; a cluster of one is restored from a snapshot or its backup';
 
 /** A snapshot file or the target of the restore cannot be used; the message says why. */
 export class RestoreError extends Error {
