@@ -274,7 +274,7 @@ groups:
           summary: Much of the store is free space.
           description: >-
             Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is in use.
-            The member gives the rest back by itself; `etcdctl defrag` does it at once.
+            The member gives the rest back by itself; `etcdctl defrag` starts that now, on one member.
 
       - alert: kvorumBackupDamaged
         expr: sum by (job) (increase(kvorum_backup_damage_found_total[1h])) > 0

@@ -85,7 +85,7 @@ export const CATALOG = {
   ),
   store_full: critical(
     'The store is full, and puts are refused (alarm NOSPACE)',
-    'Delete keys and compact, or raise the quota, or enlarge the disk: docs/operations.md, "Alarms".',
+    'Delete keys and compact, or raise the quota, or add memory or disk space: docs/operations.md, "Alarms".',
     QUORUM_FIRST,
   ),
   store_damaged: critical(
@@ -126,7 +126,7 @@ export const CATALOG = {
   ),
   backup_behind: critical(
     'The backup lacks writes that are older than a minute',
-    'Check the speed of its location. Meanwhile, run `kvorum snapshot save`.',
+    'Check the speed of its location. Meanwhile, run `kvorum snapshot save FILE`.',
     "Check the speed of its location. Keep the members' data directories: only they have those writes.",
   ),
   no_answer: warning(
