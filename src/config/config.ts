@@ -4,7 +4,6 @@ import type { FeatureGate } from './feature-gates.js';
 import type { InitialRestoreConfig } from './initial-restore.js';
 import type { LogRotation } from './log-rotation.js';
 import type { ListenUrl } from './urls.js';
-import type { MemberVariables } from './variables.js';
 
 /** The type of tokens that clients receive when they log in. */
 export type AuthTokenConfig =
@@ -204,4 +203,12 @@ export interface Config {
   readonly tracing: TracingConfig;
   /** What `member add --settings-file` gets from this member. Only `loadConfig` knows it. */
   readonly variables?: MemberVariables;
+}
+
+/** A member's settings as variables. */
+export interface MemberVariables {
+  /** What differs from the defaults, and fits another member too. It has no secret. */
+  readonly shared: Readonly<Record<string, string>>;
+  /** The names of the others that are set: secrets, and what fits only this member. */
+  readonly withheld: readonly string[];
 }

@@ -1,14 +1,8 @@
 /** A member's settings as variables, from which `member add` writes those of a new member. */
 import { formatDuration } from '../base/go/duration.js';
+import type { MemberVariables } from './config.js';
 import { type Environment, variableName } from './environment.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues } from './flags.js';
-
-export interface MemberVariables {
-  /** What differs from the defaults, and fits another member too. It has no secret. */
-  readonly shared: Readonly<Record<string, string>>;
-  /** The names of the others that are set: secrets, and what fits only this member. */
-  readonly withheld: readonly string[];
-}
 
 /** How this member came into its cluster. A new member needs none of it. */
 const OF_THE_START =
