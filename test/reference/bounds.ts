@@ -1,5 +1,5 @@
 /**
- * The tables under "Bounds" in docs/internals-store.md. Each limit is the constant that the code uses. Sizes that
+ * The tables of src/BOUNDS.md. Each limit is the constant that the code uses. Sizes that
  * follow from a data structure or from LevelDB have no constant, and are plain text.
  */
 import './large-machine.js';
@@ -49,7 +49,7 @@ import * as wal from '../../src/storage/wal/wal.js';
 import { count, flag, size, time } from './limits.js';
 import { type Parts, table } from './page.js';
 
-export const BOUNDS_PAGE = 'docs/internals-store.md';
+export const BOUNDS_PAGE = 'src/BOUNDS.md';
 
 /** With this much, each limit is its share of the memory. */
 const SMALL_MEMORY_BYTES = 256 << 20;

@@ -1,4 +1,4 @@
-/** `npm run reference`: writes the generated parts of docs/reference.md and docs/internals-store.md again. */
+/** `npm run reference`: writes the generated parts of docs/reference.md and src/BOUNDS.md again. */
 import './large-machine.js';
 import { CleanupList } from '../support/cleanup.js';
 import { BOUNDS_PAGE, boundsFromCode } from './bounds.js';
