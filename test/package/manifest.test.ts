@@ -15,6 +15,22 @@ test('no interrupted npm pack has left the script for git URLs hidden', () => {
   assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
 });
 
+test('a named path and its path of earlier versions lead to the same files', () => {
+  const earlier = {
+    './config': './dist/src/config/index.js',
+    './clock': './dist/src/base/clock.js',
+    './logger': './dist/src/base/logger.js',
+    './random': './dist/src/base/random.js',
+    './discovery': './dist/src/embed/discovery/index.js',
+  };
+  for (const [name, path] of Object.entries(earlier)) {
+    assert.deepEqual(
+      Object.entries(manifest.exports[name]),
+      Object.entries(manifest.exports[path]),
+    );
+  }
+});
+
 test('packages whose files or internals we rely on are pinned', () => {
   for (const name of ['level', 'classic-level', 'prom-client']) {
     assert.match(manifest.dependencies[name], /^\d+\.\d+\.\d+$/, name);

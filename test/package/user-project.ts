@@ -19,8 +19,9 @@ export const EXAMPLES = examplesOf(
 const MODULES = Object.entries({
   kvorum: 'kvorum',
   embed: 'kvorum/embed',
-  config: 'kvorum/dist/src/config/index.js',
-  clock: 'kvorum/dist/src/base/clock.js',
+  config: 'kvorum/config',
+  clock: 'kvorum/clock',
+  // A path of earlier versions, which each package manager and runtime must resolve too.
   logger: 'kvorum/dist/src/base/logger.js',
 });
 const IMPORTED = `

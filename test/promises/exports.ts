@@ -15,7 +15,11 @@ import { COMPILER_OPTIONS, projectWithPackage } from './project.js';
 
 /** Their types are listed field by field. */
 const ENTRIES = ['kvorum', 'kvorum/embed'];
-/** Of these only the names are listed; test/data/promises has a program that uses their types. */
+/** Of these only the names are listed. */
+const NAMED_PATHS = ['config', 'clock', 'logger', 'random', 'discovery'].map(
+  (name) => `kvorum/${name}`,
+);
+/** The same for the paths of earlier versions; test/data/promises has a program that uses their types. */
 const PATHS = [
   'embed/index',
   'embed/start-server',
@@ -34,7 +38,11 @@ const WHOLE = 1;
 export function listExports(cleanup: Cleanup): string[] {
   const directory = projectWithPackage(cleanup);
   const imports = [
-    ...[...ENTRIES, ...PATHS].map((name, index) => ({ name, label: name, file: `${index}.mts` })),
+    ...[...ENTRIES, ...NAMED_PATHS, ...PATHS].map((name, index) => ({
+      name,
+      label: name,
+      file: `${index}.mts`,
+    })),
     { name: 'kvorum', label: 'require(kvorum)', file: 'common.cts' },
   ];
   const start = "import * as all from '";
