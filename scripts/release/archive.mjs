@@ -11,10 +11,12 @@ import { OWN_ARCHITECTURE, read, tarFlags } from './release.mjs';
 
 const FOR_READERS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'LICENSE', 'docs', 'deploy'];
 
-/** A program in bin/ may begin with lines for the shell. Its launcher starts Node.js the same way. */
+/** The shell script with which bin/etcdctl begins, inside a comment of JavaScript. */
+const SHELL_PART = /^\/\*'\n(.+?)\n\*\/$/ms;
+
+/** A program's launcher starts Node.js as the program itself does. */
 function launcherOf(name, text) {
-  const start = (text.match(/(?<=^':' \/\/; ).+$/gm) ?? ['exec node "$0" "$@"'])
-    .join('\n')
+  const start = (SHELL_PART.exec(text)?.[1] ?? 'exec node "$0" "$@"')
     .replaceAll('exec node ', 'exec "$lib/node/bin/node" ')
     .replaceAll('"$0"', `"$lib/kvorum/bin/${name}"`);
   return `${read('scripts/release/launcher.sh')}${start}\n`;
