@@ -1,4 +1,4 @@
-/** The runner's schedule, and that its tables and test/README.md agree with the tree. */
+/** The runner's schedule, and that its tables and the READMEs of test/ agree with the tree. */
 
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -45,11 +45,13 @@ test('each part of test/data has a slow test', () => {
   assert.deepEqual(without, []);
 });
 
-test('test/README.md has one line for each directory', () => {
-  const text = readFileSync(join(repositoryRoot, 'test', 'README.md'), 'utf8');
-  const listed = [...text.matchAll(/^\| `([\w-]+)\/` \|/gm)].map(([, name]) => name);
-  assert.deepEqual(listed.sort(), directoriesIn('test').sort());
-});
+for (const directory of ['test', 'test/suites']) {
+  test(`${directory}/README.md has one line for each directory`, () => {
+    const text = readFileSync(join(repositoryRoot, directory, 'README.md'), 'utf8');
+    const listed = [...text.matchAll(/^\| `([\w-]+)\/` \|/gm)].map(([, name]) => name);
+    assert.deepEqual(listed.sort(), directoriesIn(directory).sort());
+  });
+}
 
 test('a file has the same name on every platform', () => {
   assert.equal(nameOf(join('dist', 'test', 'mvcc', 'watch.slow.test.js')), 'mvcc/watch.slow');

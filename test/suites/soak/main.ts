@@ -1,5 +1,5 @@
 /**
- * A long life of one member or three, in small containers and on small volumes. test/README.md describes it, and run.sh starts it.
+ * A long life of one member or three, in small containers and on small volumes. test/suites/README.md describes it, and run.sh starts it.
  *
  *   npm run test:soak
  *   npm run test:soak -- --minutes 5 --seed 7 --live-mib 512 --only massDeletion --bin DIR --begin-with DIR
