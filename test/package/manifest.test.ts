@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
+import { needsPosix } from '../support/platforms.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const manifest = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
@@ -13,6 +14,20 @@ test('every dependency is bundled, for servers without network, in a list, for y
 
 test('no interrupted npm pack has left the script for git URLs hidden', () => {
   assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
+});
+
+test('each suite has a script of its name', () => {
+  const suites = readdirSync(join(repositoryRoot, 'test', 'suites'), { withFileTypes: true });
+  for (const { name } of suites.filter((entry) => entry.isDirectory())) {
+    assert.equal(manifest.scripts[`test:${name}`], `${manifest.scripts.suite} ${name}`);
+  }
+});
+
+test('a suite that does not exist is answered with those that do', needsPosix('sh'), async () => {
+  const script = join(repositoryRoot, 'scripts', 'suite.sh');
+  const { exitCode, stderr } = await runCommand('sh', [script, 'kubadm']);
+  assert.equal(exitCode, 2);
+  assert.match(stderr, /NAME is one of: chart image .* windows\n$/);
 });
 
 test('a named path and its path of earlier versions lead to the same files', () => {
