@@ -54,7 +54,7 @@ export function toStreamError(error: unknown): RpcError {
 
 /** Responds to a unary call with a response or with any error, which is converted to a status. */
 export type Reply = (error: unknown, response?: Message) => void;
-/** The one that a handler is given. Its responder knows whether the client still waits. */
+/** The reply that is passed to a handler. Its responder knows whether the client still waits. */
 export type CallReply = Reply & { readonly responder: Responder };
 
 /**

@@ -5,7 +5,7 @@ import { type Logger, silentLogger } from '../base/logger.js';
 
 /** If the system takes longer than this to resolve a name, the last known addresses are used. */
 const PATIENCE_MS = 500;
-/** Dials give up about now, and their errors do not say what they have waited for. */
+/** Warn of a slow lookup at about the time when a dial times out, because the dial's error does not mention DNS. */
 const WARN_AFTER_MS = 2000;
 
 export interface NameLookupDependencies {

@@ -142,8 +142,8 @@ export class DiskRoom implements AppendRoom {
   }
 
   /**
-   * If committed entries were refused since the last call, returns the newest committed one; otherwise 0. `appliedIndex` is
-   * the highest that another member has applied.
+   * If this member has refused committed entries since the last call, returns the index of the newest committed entry;
+   * otherwise 0. An entry counts as committed once another member has applied it.
    */
   takeRefusal(appliedIndex: number, lastIndex: number): number {
     this.#committedIndex = Math.max(this.#committedIndex, appliedIndex);

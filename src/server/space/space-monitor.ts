@@ -9,7 +9,7 @@ import * as rules from './space-state.js';
 /** The disks are measured this often while little is written, and room is not short. */
 const IDLE_CHECK_MS = 1000;
 
-/** Tells the monitor about the cluster, and acts there. */
+/** The replica: it gives the monitor the state of the cluster, raises the alarm, and admits waiting writes. */
 export interface SpaceOwner {
   quorum(): Pick<rules.Measurements, 'role' | 'others' | 'quorumSize'>;
   hasAlarm(): boolean;

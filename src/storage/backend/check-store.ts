@@ -40,7 +40,7 @@ export async function checkOpening(
     await backend.visitAll('key', () => {});
     return { consistentIndex: backend.consistentIndex, term: backend.consistentTerm };
   } finally {
-    // It would only repeat the damage.
+    // Closing a damaged store fails too, and that error would hide the first one.
     await backend.close().catch(() => {});
   }
 }

@@ -105,7 +105,7 @@ export async function removeMarkOfRestored(disk: Disk, directory: string): Promi
       type === RECORD_SNAPSHOT &&
       decodeWalSnapshot(new ProtoReader(data, start, stop)).term === RESTORED_TERM;
   }).catch((error: unknown) => {
-    // Those who open the WAL report or repair that.
+    // Ignore damage here: opening the WAL reports or repairs it.
     if (!(error instanceof WalError)) throw error;
   });
   if (end === undefined || !endsWithRestore || !mark.isAfter(0, end.offset)) return false;
