@@ -19,7 +19,7 @@ const WRITE_BYTES = knob('full-backup-writer.WRITE_BYTES', 1 << 18, [1]);
  * Speed limit for writing a full backup, so that disk, network and processor stay free for clients. 30 GB
  * take eight minutes.
  */
-const BYTES_PER_MS = 64_000;
+const MAX_BYTES_PER_MS = 64_000;
 /**
  * A new full backup is saved when the segments are larger than the last one, but not before they reach
  * this size.
@@ -210,7 +210,7 @@ export class FullBackupWriter {
       writtenBytes += waitingBytes;
       blocks = [];
       waitingBytes = 0;
-      const earlyMs = writtenBytes / BYTES_PER_MS - (clock.nowMs() - startMs);
+      const earlyMs = writtenBytes / MAX_BYTES_PER_MS - (clock.nowMs() - startMs);
       if (earlyMs > 0) await clock.sleep(earlyMs);
       mustGoOn();
     }

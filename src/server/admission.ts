@@ -103,8 +103,11 @@ export class Admission {
     this.#add(entries.map(({ data, type }) => ({ entry: data, type, untilMs, onlyInTerm })));
   }
 
-  /** Call it at each tick, after a measurement of the disks, and when the leader has changed. */
-  retry(): void {
+  /**
+   * Judges all waiting writes anew: drops those whose time or term is over, admits those that can enter now, and tells
+   * `DiskRoom` which are still too large. Call it at each tick, after a measurement of the disks, and when the leader has changed.
+   */
+  reviewWaiting(): void {
     const { clock, node, room, metrics } = this.#dependencies;
     room.forgetWrites();
     if (this.#waiting.length === 0) return;

@@ -407,7 +407,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   }
 
   spaceMeasured(): void {
-    this.#admission.retry();
+    this.#admission.reviewWaiting();
     this.driver.process();
   }
 

@@ -10,7 +10,7 @@ import {
   type OpenOptions,
   type PinnedDirectory,
 } from './disk.js';
-import { type Hold, showPath, type TakeHold } from './holds.js';
+import { type Hold, replaceAliasInError, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
 const READ_CHECK_MS = 100;
@@ -302,7 +302,7 @@ export class HeldDisk implements Disk {
     try {
       return await work(located);
     } catch (error) {
-      throw showPath(error, located, path);
+      throw replaceAliasInError(error, located, path);
     }
   }
 

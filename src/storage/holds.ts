@@ -58,12 +58,12 @@ export const holdsOf =
   };
 
 /** Puts the path that the operator knows into an error that names an alias. Returns the error. */
-export function showPath<Failure>(error: Failure, alias: string, path: string): Failure {
+export function replaceAliasInError<Failure>(error: Failure, alias: string, path: string): Failure {
   if (!(error instanceof Error) || alias === path) return error;
   for (const field of ['message', 'stack', 'path', 'dest']) {
     const text: unknown = Reflect.get(error, field);
     if (typeof text === 'string') Reflect.set(error, field, text.split(alias).join(path));
   }
-  showPath(error.cause, alias, path);
+  replaceAliasInError(error.cause, alias, path);
   return error;
 }

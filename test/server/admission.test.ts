@@ -64,58 +64,58 @@ function createAdmission() {
     const entries = [{ term: 0, index: 0, type, data: Buffer.from(text) }];
     admission.receive(createMessage({ type: MessageType.propose, from: 2n, term, entries }));
   };
-  const retry = (acceptedBytes = Infinity): string[] => {
+  const review = (acceptedBytes = Infinity): string[] => {
     state.acceptedBytes = acceptedBytes;
-    admission.retry();
+    admission.reviewWaiting();
     return logged.splice(0);
   };
-  return { clock, node, state, forward, retry, dropped: metrics.droppedProposals };
+  return { clock, node, state, forward, review, dropped: metrics.droppedProposals };
 }
 
 describe('writes of other members that cannot enter the log now', () => {
   it('enter later, once and in order, as far as Raft takes them', () => {
-    const { forward, retry, state } = createAdmission();
+    const { forward, review, state } = createAdmission();
     for (const text of ['a', 'b', 'c']) forward(text.padEnd(MIB));
     forward('d', 0, EntryType.confChange);
     forward('e');
-    assert.deepEqual(retry(1.5 * MIB), ['a']);
+    assert.deepEqual(review(1.5 * MIB), ['a']);
     assert.equal(state.promisedBytes, MIB);
-    assert.deepEqual(retry(), ['b', 'c', 'change d', 'e']);
-    assert.deepEqual(retry(), []);
+    assert.deepEqual(review(), ['b', 'c', 'change d', 'e']);
+    assert.deepEqual(review(), []);
   });
 
   it('have one deadline, whether they wait for Raft or for disk space', () => {
-    const { clock, state, forward, retry, dropped } = createAdmission();
+    const { clock, state, forward, review, dropped } = createAdmission();
     forward('old');
     clock.advance(MAX_FORWARDED_WAIT_MS - 400);
     forward('new');
     state.freeBytes = 0;
-    assert.deepEqual(retry(), []);
+    assert.deepEqual(review(), []);
     clock.advance(400);
     state.freeBytes = Infinity;
-    assert.deepEqual([retry(), dropped.timeout], [['new'], 1]);
+    assert.deepEqual([review(), dropped.timeout], [['new'], 1]);
   });
 
   it('are passed on by a former leader, unless their sender repeats them', () => {
-    const { node, forward, retry, dropped } = createAdmission();
+    const { node, forward, review, dropped } = createAdmission();
     forward('stamped', 1);
     forward('not stamped');
     Object.assign(node, { isLeader: false, term: 2, proposalTerm: 2 });
-    assert.deepEqual([retry(), dropped.new_term], [['not stamped'], 1]);
+    assert.deepEqual([review(), dropped.new_term], [['not stamped'], 1]);
   });
 
   it('are not kept if they never can enter, or are too large', () => {
-    const { forward, retry, dropped } = createAdmission();
+    const { forward, review, dropped } = createAdmission();
     forward('invalid');
     forward('large'.padEnd(MAX_BYTES));
     forward('small');
-    assert.deepEqual([retry(), dropped.invalid, dropped.queue_full], [['small'], 1, 1]);
+    assert.deepEqual([review(), dropped.invalid, dropped.queue_full], [['small'], 1, 1]);
   });
 
   it('are not kept without end if they are empty', () => {
-    const { forward, retry, dropped } = createAdmission();
+    const { forward, review, dropped } = createAdmission();
     const keptCount = Math.floor(MAX_BYTES / ENTRY_OVERHEAD_BYTES);
     for (let count = 0; count < keptCount + 10; count++) forward('');
-    assert.deepEqual([retry().length, dropped.queue_full], [keptCount, 10]);
+    assert.deepEqual([review().length, dropped.queue_full], [keptCount, 10]);
   });
 });

@@ -162,7 +162,7 @@ trap(
   },
 );
 
-const HOLDS_NOTHING = instead(Admission.prototype, 'retry', { value() {} });
+const HOLDS_NOTHING = instead(Admission.prototype, 'reviewWaiting', { value() {} });
 
 trap(
   'writes and a change of members that arrive during a transfer are applied when it has failed',

@@ -32,11 +32,11 @@ function measured({ freeMib, ...facts }: Facts): rules.Measurements {
   };
 }
 
-function after(durationMs: number, facts: Facts, from: rules.Standing = rules.START) {
-  let standing = from;
+function after(durationMs: number, facts: Facts, from: rules.SpaceCondition = rules.START) {
+  let condition = from;
   for (let ms = 0; ms < durationMs; ms += CHECK_MS)
-    standing = rules.nextStanding(standing, measured(facts));
-  return standing;
+    condition = rules.nextCondition(condition, measured(facts));
+  return condition;
 }
 
 test('a member is full when freeing has not helped for a while, and until optional work has room', () => {
@@ -67,16 +67,16 @@ test('it cannot follow when it refuses a committed entry, and may return when pu
 
 test('while it frees space, it leaves only if an entry that was committed seconds ago is missing', () => {
   const freeing = { freeMib: 20, isFreeing: true };
-  let standing = rules.START as rules.Standing;
+  let condition = rules.START as rules.SpaceCondition;
   for (let lastIndex = 0; lastIndex < 100; lastIndex += 10)
-    standing = after(
+    condition = after(
       PATIENCE_MS,
       { ...freeing, lastIndex, refusedIndex: lastIndex + 10 },
-      standing,
+      condition,
     );
-  assert.equal(standing.state, 'tight');
+  assert.equal(condition.state, 'tight');
   const next = (facts: Partial<Facts>) =>
-    after(CHECK_MS, { ...freeing, ...facts }, standing).fitness;
+    after(CHECK_MS, { ...freeing, ...facts }, condition).fitness;
   assert.equal(next({ lastIndex: 99, refusedIndex: 110 }), 'cannot follow');
   assert.equal(next({ lastIndex: 100, refusedIndex: 110 }), 'unwell');
 });
@@ -110,11 +110,11 @@ test('it asks puts to wait only while it refuses them for lack of room that it c
 
 test('puts wait for another member by the clock, however few checks there are', () => {
   const others = [{ ...other(2n, 'tight'), asksToWait: true }, other(3n, 'ample')];
-  let standing: rules.Standing = rules.START;
+  let condition: rules.SpaceCondition = rules.START;
   const bytes = [500, 499 + PATIENCE_MS, 500 + PATIENCE_MS, 60_000].map((nowMs) => {
     const now = measured({ freeMib: 300, role: 'leader', others, nowMs });
-    standing = rules.nextStanding(standing, now);
-    return rules.underWayBytes(standing, now);
+    condition = rules.nextCondition(condition, now);
+    return rules.underWayBytes(condition, now);
   });
   assert.deepEqual(bytes, [0, 0, Infinity, Infinity]);
 });
@@ -164,7 +164,7 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
   const steps = fc.array(fc.tuple(fc.constantFrom(CHECK_MS, 500, 3500), facts));
   fc.assert(
     fc.property(steps, (all) => {
-      const last = all.reduce<rules.Standing>(
+      const last = all.reduce<rules.SpaceCondition>(
         (from, [ms, each]) => after(ms, each, from),
         rules.START,
       );

@@ -55,7 +55,7 @@ export interface DriverOutlets {
   readonly reads: { readStates(states: readonly ReadState[]): void };
   readonly owner: DriverOwner;
   /** Gets the proposals of other members, and is told when Raft may take those that it has refused. */
-  readonly admission: { receive(message: Message): void; retry(): void };
+  readonly admission: { receive(message: Message): void; reviewWaiting(): void };
 }
 
 export interface RaftDriverDependencies {
@@ -269,7 +269,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   #retryAdmission(): void {
     try {
-      if (!this.#isStopped) this.outlets.admission.retry();
+      if (!this.#isStopped) this.outlets.admission.reviewWaiting();
     } catch (error) {
       this.fail(error);
     }

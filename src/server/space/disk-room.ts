@@ -145,8 +145,8 @@ export class DiskRoom implements AppendRoom {
    * If this member has refused committed entries since the last call, returns the index of the newest committed entry;
    * otherwise 0. An entry counts as committed once another member has applied it.
    */
-  takeRefusal(appliedIndex: number, lastIndex: number): number {
-    this.#committedIndex = Math.max(this.#committedIndex, appliedIndex);
+  takeRefusal(othersAppliedIndex: number, lastIndex: number): number {
+    this.#committedIndex = Math.max(this.#committedIndex, othersAppliedIndex);
     const firstIndex = this.#refused === 'snapshot' ? 0 : this.#refusedIndex;
     this.#refusedIndex = Infinity;
     return firstIndex <= this.#committedIndex ? Math.max(this.#committedIndex, lastIndex + 1) : 0;

@@ -30,7 +30,7 @@ export class SpaceMonitor {
   readonly #dependencies: SpaceMonitorDependencies;
   readonly #checks: BusyInterval;
   readonly #free: () => boolean;
-  #standing: rules.Standing = rules.START;
+  #condition: rules.SpaceCondition = rules.START;
   #check: Promise<void> | undefined;
   #busyUntilMs = 0;
 
@@ -47,7 +47,7 @@ export class SpaceMonitor {
   start(hasOwnAlarm: boolean): void {
     const { scope, room } = this.#dependencies;
     if (hasOwnAlarm)
-      this.#standing = {
+      this.#condition = {
         ...rules.START,
         state: 'full',
         takesPuts: false,
@@ -70,28 +70,28 @@ export class SpaceMonitor {
       isOutOfService: service.isOut,
       isSlow: service.isOut && service.cause !== 'full',
       cause: service.cause,
-      refusesPuts: this.#standing.isAlarmOverdue,
-      asksToWait: this.#standing.asksToWait && !service.isOut,
+      refusesPuts: this.#condition.isAlarmOverdue,
+      asksToWait: this.#condition.asksToWait && !service.isOut,
     };
   }
 
   get roomState(): RoomState {
-    return this.#standing.state;
+    return this.#condition.state;
   }
 
   get isFull(): boolean {
-    return !this.#standing.takesPuts;
+    return !this.#condition.takesPuts;
   }
 
   /** Whether full disks leave no quorum for puts. */
   get lacksQuorum(): boolean {
-    return this.#standing.noQuorumMs > 0;
+    return this.#condition.noQuorumMs > 0;
   }
 
   /** Why puts are refused, which etcd's error does not say. */
   get explanation(): string | undefined {
     const { owner, others } = this.#dependencies;
-    const { state, isAlarmOverdue } = this.#standing;
+    const { state, isAlarmOverdue } = this.#condition;
     const isRefused = isAlarmOverdue || others.all.some((other) => other.refusesPuts);
     if (!this.lacksQuorum || !(isRefused || owner.hasAlarm())) return undefined;
     return state === 'full' ? "this member's disk is full" : 'the disks of other members are full';
@@ -109,7 +109,7 @@ export class SpaceMonitor {
 
   #measure(): rules.Measurements {
     const { room, others, driver, backend, owner } = this.#dependencies;
-    const appliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
+    const othersAppliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
     return {
       roomFor: (work) => room.measuredFor(work),
       isAmple: room.isAmple,
@@ -117,7 +117,7 @@ export class SpaceMonitor {
       wantedBytes: room.wantedBytes(driver.isLeader),
       isFreeing: this.#free(),
       hasReader: backend.openViewCount > 0,
-      refusedIndex: room.takeRefusal(appliedIndex, driver.lastIndex),
+      refusedIndex: room.takeRefusal(othersAppliedIndex, driver.lastIndex),
       lastIndex: driver.lastIndex,
       isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
       nowMs: this.#dependencies.scope.nowMs(),
@@ -133,17 +133,17 @@ export class SpaceMonitor {
 
   #act(now: rules.Measurements): void {
     const { scope, room, others, driver, service, owner, logger } = this.#dependencies;
-    const standing = rules.nextStanding(this.#standing, now);
-    service.report('full', standing.fitness);
-    const decision = rules.decide(standing, { ...now, ...this.#service });
+    const condition = rules.nextCondition(this.#condition, now);
+    service.report('full', condition.fitness);
+    const decision = rules.decide(condition, { ...now, ...this.#service });
     const wasFull = this.isFull;
-    this.#standing = standing;
+    this.#condition = condition;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
     if (wasFull && !this.isFull) logger.info('the disk has free space for puts again');
     if (driver.isLeader && decision.wantedBytes > 0 && room.decision.wantedBytes === 0)
       logger.warn('a request or the end of a lease is too large for the free disk space');
     room.follow(decision);
-    const isAnyTight = [standing, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
+    const isAnyTight = [condition, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     const isAnyOut = service.isOut || others.all.some((other) => other.isOutOfService);
     if (decision.isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();
     if (decision.raisesAlarm) owner.spaceExceeded();

@@ -59,9 +59,9 @@ export const START = {
   /** A leader that cannot log the alarm acts as if it had. */
   isAlarmOverdue: false,
 };
-export type Standing = Readonly<typeof START>;
+export type SpaceCondition = Readonly<typeof START>;
 
-export function nextStanding(last: Standing, now: Measurements): Standing {
+export function nextCondition(last: SpaceCondition, now: Measurements): SpaceCondition {
   const { refusedIndex, role } = now;
   const hasRoom = now.roomFor('put') > 0 && now.wantedBytes === 0;
   const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
@@ -101,7 +101,7 @@ export function nextStanding(last: Standing, now: Measurements): Standing {
 
 const canLogAlarm = ({ roomFor }: Measurements): boolean => roomFor('alarm') > 0;
 
-function fitnessOf(last: Standing, now: Measurements): Fitness {
+function fitnessOf(last: SpaceCondition, now: Measurements): Fitness {
   const isHopeless = last.stuckMs >= FULL_AFTER_MS && !now.isFreeing && !last.hadReader;
   if (last.refusedMs >= (isHopeless ? 5 * CHECK_MS : PATIENCE_MS) && now.refusedIndex > 0)
     return 'cannot follow';
@@ -109,7 +109,7 @@ function fitnessOf(last: Standing, now: Measurements): Fitness {
   return mayReturn ? 'follows' : 'unwell';
 }
 
-function stateOf(last: Standing, fitness: Fitness, now: Measurements): RoomState {
+function stateOf(last: SpaceCondition, fitness: Fitness, now: Measurements): RoomState {
   if (now.phase !== 'serving') return fitness === 'follows' ? 'tight' : 'full';
   const isExhausted = last.stuckMs >= FULL_AFTER_MS;
   // It stays full until optional work has room again, so that the alarm is not raised on and off.
@@ -146,34 +146,34 @@ export const FIRST_DECISION = {
 };
 export type SpaceDecision = Readonly<typeof FIRST_DECISION>;
 
-export function decide(standing: Standing, now: Measurements): SpaceDecision {
+export function decide(condition: SpaceCondition, now: Measurements): SpaceDecision {
   const { wantedBytes } = now;
-  const quorumBytes = now.role === 'leader' ? underWayBytes(standing, now) : Infinity;
+  const quorumBytes = now.role === 'leader' ? underWayBytes(condition, now) : Infinity;
   const leftBytes = Math.min(now.roomFor('put'), quorumBytes) - now.promisedBytes;
-  const isShort = leftBytes <= 0 || wantedBytes > 0 || !standing.takesPuts;
-  const isAlarmDue = raisesAlarm(standing, now);
+  const isShort = leftBytes <= 0 || wantedBytes > 0 || !condition.takesPuts;
+  const isAlarmDue = raisesAlarm(condition, now);
   const handsOver = now.role === 'leader' && isShort && quorumBytes > 0 && !isAlarmDue;
   return {
-    followerWork: followerWork(standing, now),
+    followerWork: followerWork(condition, now),
     quorumBytes,
-    lacksQuorum: standing.noQuorumMs > 0,
-    isExhausted: standing.stuckMs >= FULL_AFTER_MS,
+    lacksQuorum: condition.noQuorumMs > 0,
+    isExhausted: condition.stuckMs >= FULL_AFTER_MS,
     wantedBytes,
-    isNeededBack: standing.refusedMs >= FULL_AFTER_MS,
+    isNeededBack: condition.refusedMs >= FULL_AFTER_MS,
     isShort,
-    wantsToBeAsked: now.isOutOfService || standing.isAlarmOverdue,
+    wantsToBeAsked: now.isOutOfService || condition.isAlarmOverdue,
     raisesAlarm: isAlarmDue,
-    betterOff: handsOver ? successors(standing, now) : [],
+    betterOff: handsOver ? successors(condition, now) : [],
   };
 }
 
 /** An alarm that nobody can commit would wait in the log, and refuse puts when a stopped member is back. */
-function raisesAlarm({ noQuorumMs }: Standing, now: Measurements): boolean {
+function raisesAlarm({ noQuorumMs }: SpaceCondition, now: Measurements): boolean {
   const canCommit = canLogAlarm(now) && othersInService(now).length + 1 >= now.quorumSize;
   return now.role === 'leader' && noQuorumMs > 0 && canCommit;
 }
 
-export function followerWork({ stuckMs, noQuorumMs }: Standing, now: Measurements): Work {
+export function followerWork({ stuckMs, noQuorumMs }: SpaceCondition, now: Measurements): Work {
   // It gives the leader time for the alarm. Then it uses its reserve, because only a later entry can help it.
   const isWedged = stuckMs >= PATIENCE_MS && !now.isFreeing;
   if (now.phase === 'leaving' || (isWedged && noQuorumMs > 0 && !now.hasReader)) return 'deletion';
@@ -181,7 +181,7 @@ export function followerWork({ stuckMs, noQuorumMs }: Standing, now: Measurement
 }
 
 /** The alarm and the deletions follow the puts in the log. So those may take only a part of a quorum's reserves. */
-export function underWayBytes({ askedSinceMs }: Standing, now: Measurements): number {
+export function underWayBytes({ askedSinceMs }: SpaceCondition, now: Measurements): number {
   if (askedSinceMs <= now.nowMs && now.nowMs < askedSinceMs + PATIENCE_MS) return 0;
   const reserves = othersInService(now).map(({ state = 'ample', snapshotBytes = 0 }) =>
     state === 'ample' ? Infinity : Math.min(snapshotBytes, LEAVES_FREE_BYTES.put),
@@ -191,7 +191,7 @@ export function underWayBytes({ askedSinceMs }: Standing, now: Measurements): nu
 }
 
 /** Those to whom a leader that is short of room may hand over: a quorum that is better off, or none. */
-export function successors({ state }: Standing, now: Measurements): bigint[] {
+export function successors({ state }: SpaceCondition, now: Measurements): bigint[] {
   const betterOff = othersInService(now).filter(({ state: other = 'full', snapshotBytes = 0 }) => {
     if (now.wantedBytes > 0) return other !== 'full' && snapshotBytes > now.wantedBytes;
     return other === 'ample' ? state !== 'ample' : other === 'tight' && state === 'full';

@@ -4,7 +4,7 @@ import { Level } from 'level';
 import { errorText } from '../../base/errors.js';
 import type { Disk, PinnedDirectory } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
-import { showPath } from '../holds.js';
+import { replaceAliasInError } from '../holds.js';
 import { type DatabaseOptions, MAX_TABLE_BYTES } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
 import type { StoreRange, StoreView } from './key-value-store.js';
@@ -63,7 +63,7 @@ export async function openLevel(
     await store.open();
   } catch (error) {
     await release();
-    throw openError(options.path, showPath(error, path, options.path));
+    throw openError(options.path, replaceAliasInError(error, path, options.path));
   }
   if (!hasRangeMethods(store)) throw new BackendError('level is not backed by classic-level');
   const close = store.close.bind(store);
@@ -75,7 +75,7 @@ export async function openLevel(
       await released;
     },
     rethrow(error: unknown): never {
-      throw showPath(error, path, options.path);
+      throw replaceAliasInError(error, path, options.path);
     },
   });
 }
@@ -117,7 +117,7 @@ export async function assertUnlocked(directory: string, disk: PinningDisk = {}):
     await probe.close();
   } catch (error) {
     if (causeCode(error) === 'LEVEL_LOCKED')
-      throw openError(directory, showPath(error, path, directory));
+      throw openError(directory, replaceAliasInError(error, path, directory));
   } finally {
     await release();
   }

@@ -86,7 +86,7 @@ async function createDriver(
       pauseAppends: (from, isPaused) => (isPaused ? paused.add(from) : paused.delete(from)),
     },
     reads: { readStates() {} },
-    admission: { receive: () => assert.fail('a proposal'), retry() {} },
+    admission: { receive: () => assert.fail('a proposal'), reviewWaiting() {} },
     owner: { applied() {}, reported() {}, install, roleChanged() {}, failed },
   });
   cleanup.after(async () => {

@@ -3,8 +3,8 @@ import type { Logger } from '../../../base/logger.js';
 import type { Scope } from '../../../base/scope.js';
 import type { Backend } from '../../../storage/backend/index.js';
 
-/** A gigabyte takes two minutes. */
-const BYTES_PER_MS = 8000;
+/** Speed limit for the scrub's reads. A gigabyte takes two minutes. */
+const MAX_BYTES_PER_MS = 8000;
 /** After the start, which has other things to read, and after a pass that could not finish. */
 const SOON_MS = 60_000;
 
@@ -59,11 +59,11 @@ export class Scrub {
     this.progress = 0;
     for await (const { checkedBytes, totalBytes } of backend.checkTables()) {
       this.progress = checkedBytes / totalBytes;
-      await this.#pause((checkedBytes - doneBytes) / BYTES_PER_MS);
+      await this.#pause((checkedBytes - doneBytes) / MAX_BYTES_PER_MS);
       doneBytes = checkedBytes;
     }
     for await (const sizeBytes of backend.addChecksums())
-      await this.#pause(sizeBytes / BYTES_PER_MS);
+      await this.#pause(sizeBytes / MAX_BYTES_PER_MS);
     this.progress = 1;
     this.completedPasses++;
     this.failure = undefined;
