@@ -57,7 +57,7 @@ export class Prober {
     return this.#isOneWay;
   }
 
-  /** Something shows that the member's connections to this one work. */
+  /** Call it on any sign that the other member's connections to this one work. */
   reachedUs(): void {
     this.#reachedMs = this.#context.clock.nowMs();
     this.#setOneWay(false);

@@ -283,7 +283,7 @@ test('the watches of a slow client take turns, however far one of them is behind
     await client.watch(key);
     await streamAt(index).created(1);
   }
-  // They keep the proxy reading from the member.
+  // Two more clients watch the same keys, so the proxy keeps reading from the member while the first one does not read.
   for (const [index, key] of ['busy', 'quiet'].entries()) {
     await connect().watch(key);
     await streamAt(2 + index).created(1);

@@ -828,7 +828,7 @@ describe('Lease requests on a follower', () => {
       await settle();
       clock.advance(50);
     }
-    assert.ok(state.sent.length <= 40, `${state.sent.length} attempts`);
+    assert.ok(state.sent.length > 0 && state.sent.length <= 40, `${state.sent.length} attempts`);
   });
 
   it('have their own time limit, although they repeat an older one', async () => {

@@ -174,7 +174,7 @@ trap(
     const { term } = serverOf(leader);
     cluster.network.loses = ({ type }) => type === MessageType.timeoutNow;
     serverOf(leader).raft.driver.transferLeader(serverOf(third).memberId);
-    // Its sender does not repeat an update.
+    // A follower never repeats a member update, so it is applied only if the leader holds it.
     const update = { id: serverOf(third).memberId, peerUrls: ['http://c:2380', 'http://c:2390'] };
     const updated = at(follower).call(Cluster.methods.memberUpdate, update, PATIENT);
     await writeFor(500, leader, follower, third);

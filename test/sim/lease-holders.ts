@@ -162,7 +162,7 @@ export class LeaseHolders {
     );
   }
 
-  /** The workers seldom do: they wait for requests that the last leader has lost. */
+  /** Asks members that have no leader. The workers seldom do that, since they still wait for requests that the last leader has lost. */
   async #askDuringElections(): Promise<void> {
     while (!this.#isStopped) {
       await this.#scheduler.sleep(ELECTION_LOOK_MS);

@@ -10,7 +10,7 @@ import type { Scheduler } from './scheduler.js';
 
 const ROLE = 'tenant';
 const PREFIX = 'register/';
-/** They are apart, so each needs a watcher, and one transaction can reach both. */
+/** The role's two ranges do not touch, so each needs its own watcher. One transaction can write to both. */
 const ROLE_RANGES = [
   { start: 'group/0', end: 'group/3' },
   { start: 'group/4', end: 'group0' },

@@ -208,7 +208,7 @@ export class SimTransport implements RaftTransport {
       network.delayMs(`${this.#host}>${peer.host} snapshot`) +
       network.transferMs(this.#host, peer.host, sizeBytes);
     await new Promise<void>((resolve) => network.after(delayMs, resolve));
-    // Pieces follow each other without a pause, so small ones fill large packets too.
+    // TCP joins a snapshot's pieces into full packets, so a link that loses large packets stops small pieces too.
     for (let ms = 0; !network.carries(this.#host, peer.host, Infinity); ms += RETRANSMIT_MS) {
       if (ms >= SNAPSHOT_TIMEOUT_MS || !this.#life.isAlive)
         throw new PeerRequestError('i/o timeout');

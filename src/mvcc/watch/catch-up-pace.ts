@@ -24,8 +24,8 @@ export interface PacedWatcher {
 
 /**
  * The pace at which watchers catch up. Usually they get one step in each turn, and more while they are too slow for the
- * writers ({@link TimeShare}). One that takes long, or starts again and again, gives way to writers ({@link FairShare}),
- * but only while it is alone: all lagging watchers wait for the same pass.
+ * writers ({@link TimeShare}). A catch-up that takes long, or starts again and again, gives way to writers ({@link FairShare}).
+ * It does so only while it serves a single watcher, because all lagging watchers wait for the same pass.
  */
 export class CatchUpPace {
   readonly #clock: Clock;
@@ -59,7 +59,7 @@ export class CatchUpPace {
     this.#owedRevisions = 0;
   }
 
-  /** Call it for each watcher that joins. One whose stream is often full loses its time between the passes. */
+  /** Call it for each watcher that joins a pass. A watcher whose stream is often full falls behind between passes, and the pace makes up for that. */
   join(watcher: PacedWatcher): void {
     const lead = watcher.nextRevision - this.#store.revision * MIN_SPEED_RATIO;
     this.#owedRevisions = Math.max(this.#owedRevisions, (watcher.leadRevisions ?? lead) - lead);

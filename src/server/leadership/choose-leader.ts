@@ -15,7 +15,7 @@ export interface Situation {
   readonly electionTimeoutMs: number;
   /** The leader stops, or is removed. */
   readonly mustGo: boolean;
-  /** It goes now, with or without a successor. A transfer that may fail is still better than an election. */
+  /** The leader goes now, with or without a successor. A transfer that may fail is still better than an election. */
   readonly isLastChance: boolean;
   /** The members with more room than a leader that is short of it. */
   readonly betterOff: readonly bigint[];
@@ -124,7 +124,7 @@ class Prospects {
     ];
   }
 
-  /** A voter forwards renewals of leases to its leader, so besides a link it must be able to dial that. */
+  /** How many voters `member` would serve as leader. Besides a link, each must be able to dial it, to forward lease renewals. */
   #servedCount(member: MemberHealth): number {
     const dials = ({ id, isReported, connected, reached }: MemberHealth): boolean =>
       id === member.id ||

@@ -114,8 +114,8 @@ export class Leadership {
   }
 
   /**
-   * The same for the member `id`. Call it before that is removed, or requests that are forwarded to a leader which is no
-   * longer a member would be lost.
+   * If the member `id` is the leader, another one takes over. Never fails. Call it before `id` is removed: requests that are
+   * forwarded to a leader which is no longer a member would be lost.
    */
   async takeFrom(id: bigint): Promise<void> {
     const { node, logger } = this.#dependencies;

@@ -62,7 +62,7 @@ export class AppliedWait {
     const cancel = scope.setTimeout(() => waiter.finish(false), timeoutMs);
     this.#waiting.add(waiter);
     if (waiter.index <= node.committedIndex) return;
-    // What is only announced may never be committed. A read finds out whether a follower has it.
+    // An entry that is only announced may never be committed. A linearizable read finds out whether a follower has it.
     reads.wait((error) => waiter.finish(error === null));
   }
 

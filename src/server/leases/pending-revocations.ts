@@ -40,8 +40,9 @@ export class PendingRevocations {
   }
 
   /**
-   * Whether a new lease may get this one's id before an entry that is proposed now. An expiry or a checkpoint would hit
-   * the new lease then. It is true for one grant only, or requests that are refused could keep a lease for ever.
+   * Whether the log revokes this lease and grants its id again, in entries that are not applied yet. An expiry or a
+   * checkpoint that is proposed now would then hit the new lease. Only the first such grant that is found counts:
+   * otherwise a client could keep a lease from expiring, with requests that are all refused.
    */
   mayBeReplaced(lease: Lease): boolean {
     const { node, backend } = this.#dependencies;

@@ -147,7 +147,7 @@ export class KvJudge {
     // A stream ends when its revision is compacted.
     const isOvertaken = call.isStreamed && (op.requestRange?.revision || lowest) < compactedAfter;
     if (isOvertaken && refusal === new EtcdError('Compacted').message) return;
-    // The member weighs the values as it has them, however far it is behind.
+    // A member that lags computes a request's size from old values, so a refusal is right if any earlier revision justifies it.
     const isTooLarge = refusal === new EtcdError('RequestTooLarge').message;
     for (let base = highest; isTooLarge && base >= FIRST_REVISION; base--) {
       if (this.#model.keptBytes(op, base) > MAX_KEPT_BYTES) return;
