@@ -25,12 +25,18 @@ function createStream(isLeader: boolean, slots = new Semaphore(1000)) {
   const waiting = new Map<bigint, { answer(ttl: number): void; fail(error: Error): void }>();
   const begun: bigint[] = [];
   const callers: { isGone: boolean }[] = [];
-  const flood = { isOn: false, delayed: [] as (() => void)[] };
+  const flood = { isOn: false, counted: [] as bigint[], delayed: [] as (() => void)[] };
   const call = new KeepAliveCall(
     {
       slots,
       store,
-      flood: { count: () => flood.isOn, afterDelay: (action) => void flood.delayed.push(action) },
+      flood: {
+        count: (id) => {
+          flood.counted.push(id);
+          return flood.isOn;
+        },
+        afterDelay: (action) => void flood.delayed.push(action),
+      },
       check: (id) => {
         if (id === FORBIDDEN) throw new EtcdError('PermissionDenied');
       },
@@ -80,7 +86,10 @@ describe('A stream of keep-alives', () => {
     const { flood, state, ask } = createStream(true);
     flood.isOn = true;
     ask(FORBIDDEN);
-    assert.deepEqual([state.ended, flood.delayed], ['etcdserver: permission denied', []]);
+    assert.deepEqual(
+      [state.ended, flood.counted, flood.delayed],
+      ['etcdserver: permission denied', [], []],
+    );
   });
 
   it('during a flood, delays only the last of many, and needs one timer for that', () => {

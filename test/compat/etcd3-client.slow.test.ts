@@ -1,10 +1,10 @@
 /** The `etcd3` package from npm, an independent client: what its users do must work. */
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { Etcd3, EtcdLockFailedError, type IKeyValue } from 'etcd3';
+import { Etcd3, EtcdLockFailedError, type IKeyValue, type IWatchResponse } from 'etcd3';
 import { proxyFor } from '../proxy/support/start-proxy.js';
 import { CleanupList } from '../support/cleanup.js';
 import { type Member, startMember } from '../support/member.js';
@@ -152,7 +152,7 @@ suite('the etcd3 client', () => {
     lease.release();
   });
 
-  test('watches: puts, deletes, a prefix, an older revision, cancelling', async () => {
+  test('watches: puts, deletes, a prefix, an older revision', async () => {
     const watcher = await client.watch().prefix('watch/').create();
     const seen: string[] = [];
     watcher.on('put', ({ key, value }) => seen.push(`put ${key}=${value}`));
@@ -169,7 +169,27 @@ suite('the etcd3 client', () => {
     const [event] = (await once(replayed, 'put')) as [IKeyValue];
     assert.equal(event.value.toString(), '2');
     await replayed.cancel();
-    assert.equal(seen.length, 3, 'nothing came after the cancel');
+  });
+
+  test('a cancelled watch gets no more events, while another on its stream does', async (t) => {
+    const own = new Etcd3({ hosts: member.clientUrl });
+    t.after(() => own.close());
+    const opened = t.mock.method(own.watchClient, 'watch');
+    const cancelled = await own.watch().key('cancel/a').create();
+    const kept = await own.watch().key('cancel/a').create();
+    const stream = await opened.mock.calls[0]?.result;
+    assert.ok(stream instanceof EventEmitter);
+    // The library hands no event to a cancelled watch. It stalls on one, so the test reads the stream before it.
+    const strayEvent = new Promise<string>((resolve) => {
+      stream.prependListener('data', ({ watch_id, events }: IWatchResponse) => {
+        if (events.length > 0 && watch_id !== kept.id) resolve('an event after the cancel');
+      });
+    });
+    await cancelled.cancel();
+    // The answer to the second cancel follows all events of the put.
+    const ended = once(kept, 'put').then(() => kept.cancel());
+    await own.put('cancel/a').value('1');
+    assert.equal(await Promise.race([strayEvent, ended]), undefined);
   });
 
   test('many watches share a stream', async () => {
