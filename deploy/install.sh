@@ -1,7 +1,7 @@
 #!/bin/sh
 # Sets up a new member under systemd over ssh, as docs/install.md (As a service) does by hand, and starts it.
 #
-#   deploy/install.sh root@10.0.0.1 kvorum-0.6.0.tgz certs/master1 [FILE...]
+#   deploy/install.sh root@10.0.0.1 kvorum-VERSION.tgz certs/master1 [FILE...]
 #
 # The directory is one of `kvorum certs create`. Each FILE has further variables, such as the backup's credentials.
 # The machine needs Node.js with npm. A user other than root needs sudo without a password.

@@ -1,5 +1,5 @@
 # Publishes a release from a tag such as v0.6.0. After a failure, run the jobs again.
-# docs/releasing.md lists the settings. npm's trusted publishing knows this file by its name.
+# scripts/release/README.md lists the settings. npm's trusted publishing knows this file by its name.
 name: Publish
 
 on:

@@ -1,5 +1,5 @@
 // `npm run release -- <step>`: the steps of a release. Each reads and writes files in one directory.
-// Only `publish --yes` sends anything. docs/releasing.md has the settings.
+// Only `publish --yes` sends anything. README.md here has the settings.
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
