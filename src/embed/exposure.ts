@@ -1,17 +1,13 @@
 /** Warnings about ports and directories that give access to the store without authentication. */
 import { stat } from 'node:fs/promises';
 import type { AuthState } from '../auth/index.js';
+import { isLoopback } from '../base/local-url.js';
 import type { Logger } from '../base/logger.js';
 import type { ServedAddress } from './listeners.js';
 
-const LOOPBACK = /^(?:127\.|\[?::1\]?:|localhost:)/;
-
 /** Whether only this machine reaches the address. */
 export const isLocal = ({ address, isUnix }: ServedAddress): boolean =>
-  isUnix || LOOPBACK.test(address);
-
-export const isLocalUrl = (url: string): boolean =>
-  url.startsWith('unix') || LOOPBACK.test(url.replace(/^https?:\/\//, ''));
+  isUnix || isLoopback(address);
 
 const OPEN_PEER_PORT =
   'authentication is enabled, but the peer port checks no certificates: anybody who reaches it can read and change the store';

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { JwtKeyError, jwtSigning, type TokenOptions } from '../auth/index.js';
+import { isLocalUrl } from '../base/local-url.js';
 import type { Logger } from '../base/logger.js';
 import { MAX_PIPE_BYTES, readPipeSync } from '../base/pipes.js';
 import { reasonOf } from '../base/system-errors.js';
@@ -8,11 +9,11 @@ import {
   type AuthTokenConfig,
   type Config,
   describeFeatures,
+  type ListenUrl,
   startFailed,
 } from '../config/index.js';
 import type { MemberHttpOptions } from '../http/index.js';
 import { CONFIG_OPTIONS, type ServerOptions } from '../server/index.js';
-import { isLocalUrl } from './exposure.js';
 
 const MEBIBYTE = 2 ** 20;
 
@@ -25,6 +26,37 @@ const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
  * attempt after a second.
  */
 const LISTEN_FOR_CALLS_MS = 1500;
+/** On loopback, no attempt is pending. */
+const LISTEN_ON_LOOPBACK_MS = 500;
+
+const DEFAULT_PEER_ADDRESS = /\/\/(?:localhost|127\.0\.0\.1|\[::1\]):2380$/;
+
+const hasRandomPort = (url: ListenUrl): boolean => url.kind === 'tcp' && url.port === 0;
+
+/**
+ * A start on loopback is usually that of a test or a developer, and must be quick. It waits only if it
+ * advertises the default URL and listens elsewhere. `start/late-calls.ts` covers the other starts.
+ */
+function listenForCallsMs({
+  listenPeerUrls,
+  initialAdvertisePeerUrls: advertised,
+}: Config): number {
+  const fixed = listenPeerUrls.filter((url) => !hasRandomPort(url));
+  if (![...advertised, ...fixed.map(({ text }) => text)].every(isLocalUrl))
+    return LISTEN_FOR_CALLS_MS;
+  const lacksUrl =
+    advertised.join() === 'http://localhost:2380' &&
+    fixed.length > 0 &&
+    !fixed.some(({ text }) => DEFAULT_PEER_ADDRESS.test(text));
+  return lacksUrl ? LISTEN_ON_LOOPBACK_MS : 0;
+}
+
+/** Whether the advertised peer URL looks like a default: loopback, or what the configuration derives from 0.0.0.0. */
+function mayLackPeerUrl({ listenPeerUrls, initialAdvertisePeerUrls: advertised }: Config): boolean {
+  const port = /\/\/0\.0\.0\.0:(\d+)$/.exec(listenPeerUrls[0]?.text ?? '')?.[1];
+  const derivedPort = /^http:\/\/[\d.]+:(\d+)$/.exec(advertised.join())?.[1];
+  return advertised.every(isLocalUrl) || (port !== undefined && port === derivedPort);
+}
 
 /** The settings for src/server. */
 export function serverOptions(config: Config, logger: Logger): ServerOptions {
@@ -32,7 +64,9 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     ...pick(config, CONFIG_OPTIONS),
     ...memberLists(config),
     advertisePeerUrls: config.initialAdvertisePeerUrls,
-    listenForCallsMs: config.initialAdvertisePeerUrls.every(isLocalUrl) ? 0 : LISTEN_FOR_CALLS_MS,
+    listenForCallsMs: listenForCallsMs(config),
+    mayLackPeerUrl: mayLackPeerUrl(config),
+    hasRandomPeerPort: config.listenPeerUrls.every(hasRandomPort),
     autoReplace: config.autoReplace === true || Boolean(config.clusterSize),
     forceNewClusterOnce: config.forceNewClusterOnce,
     newAddressesBackup: config.newAddressesBackup,

@@ -62,6 +62,10 @@ export const CATALOG = {
     'Members of another timeline have other data, and are ignored',
     `One side was restored, forced, bootstrapped or started from old disks. Both may accept writes: keep clients away from all but one. \`kvorum status --cluster\` prints the steps: ${TWO_TIMELINES}`,
   ),
+  listed_elsewhere: critical(
+    'This member is a cluster of one with its own data, but another cluster lists it as a member',
+    'If it was meant to join, save its keys, stop it, move its `member` directory aside, and start it with the settings that `member add` has printed. Otherwise run `etcdctl member remove` in that cluster, or restart this member with a new --initial-cluster-token.',
+  ),
   no_quorum: critical(
     'Too few members are reachable for a quorum',
     'Start the other members, or fix the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',

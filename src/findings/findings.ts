@@ -30,6 +30,7 @@ import {
   ofBackup,
   ofCertificates,
   ofFlags,
+  ofLateCall,
   ofQuotas,
   ofStore,
 } from './rules.js';
@@ -41,6 +42,7 @@ import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
  * would log them in time.
  */
 const LOGGED: ReadonlySet<string> = new Set<FindingName>([
+  'listed_elsewhere',
   'peer_url_unknown',
   'certificate_expiring',
   'certificate_expired',
@@ -157,6 +159,7 @@ export class Findings {
       ...ofQuotas(server),
       ...ofStore(server, server.scope.nowMs() - this.#openedMs),
       ...ofFlags(server),
+      ...ofLateCall(server.lateCalls.recent),
       ...ofClocks(server),
       ...ofCertificates(this.certificateEnds(), server.scope.unixMs()),
       ...(backup && ofBackup(backup)),

@@ -1,6 +1,7 @@
 /** The findings that follow from the present state of a member alone. */
 import type { Backup } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
+import type { Call } from '../peer/index.js';
 import { AlarmType, clusterIdOf, type KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { anyOf, type Found, LOW_QUOTA_SHARE, lowQuota, SERVICE_CAUSES } from './catalog.js';
@@ -116,6 +117,12 @@ function otherClusterOf({ options, cluster, clusterId }: KvorumServer): string |
   if (id === clusterId) return false;
   return `--initial-cluster and its token give the cluster id ${formatId(id)}, not ${formatId(clusterId)}`;
 }
+
+export const ofLateCall = (call: Call | undefined): Found => ({
+  listed_elsewhere:
+    call &&
+    `cluster ${formatId(call.clusterId)} at ${call.peerUrls.join()} dials it at ${call.host}`,
+});
 
 export function ofCertificates(ends: readonly CertificateEnd[], unixMs: number): Found {
   const near = ends.filter((end) => end.isVerified && end.unixMs <= unixMs + EXPIRING_MS);

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { formatLabel, parseLabel, type TimelineLabel } from '../base/timeline.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
-import type { PeerSettings } from './options.js';
+import type { Call, PeerSettings } from './options.js';
 import { parsePeerUrl } from './peer-url.js';
 import { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 
@@ -86,20 +86,6 @@ export function supportsStreams(headers: IncomingHttpHeaders, settings: PeerSett
   if (remote === undefined || own === undefined) return false;
   if (compareMinor(remote, own) >= 0 || remote.major === 3) return true;
   return remote.major === 2 && remote.minor >= 1 && remote.minor <= 3;
-}
-
-/** A request in which a member of a cluster introduces itself. */
-export interface Call {
-  readonly clusterId: bigint;
-  readonly from: NodeId;
-  /** The caller's own; empty if it has just joined. */
-  readonly peerUrls: readonly string[];
-  /** The member of which it wants a stream. */
-  readonly to: NodeId | undefined;
-  /** The host and port that it has dialed. */
-  readonly host: string;
-  /** Undefined if it is an etcd or a kvorum up to early 0.3.0. */
-  readonly timeline?: TimelineLabel | undefined;
 }
 
 /** Reads the headers of {@link introduction}; undefined if they are missing. */

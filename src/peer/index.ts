@@ -12,7 +12,7 @@ export {
 } from './cluster-queries.js';
 export { NodePeerConnector, type PeerTls } from './connector.js';
 export { PeerRequestError, PeerUrlError } from './errors.js';
-export { type Call, callOf, parseId } from './headers.js';
+export { callOf, parseId } from './headers.js';
 export { LINK_PATH, linkTestAnswer } from './link-test.js';
 export {
   encodeFacts,
@@ -31,6 +31,7 @@ export {
   type RaftTransport,
 } from './network.js';
 export type {
+  Call,
   OutgoingSnapshot,
   PeerHandlers,
   PeerTransportDependencies,

@@ -85,6 +85,9 @@ export interface PeerHandlers {
    */
   introduced?(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
 
+  /** A request with another cluster id was refused. */
+  calledByOther?(call: Call): void;
+
   /** A stream of this member is open again. It may come from another process, with another disk. */
   streamReopened?(id: NodeId): void;
 
@@ -121,4 +124,18 @@ export interface OutgoingSnapshot {
   readonly sizeBytes?: number | undefined;
   /** Called once when the database is no longer being read, with the error if it was not sent. */
   closed(error: Error | undefined): void;
+}
+
+/** A request in which a member of a cluster introduces itself. */
+export interface Call {
+  readonly clusterId: bigint;
+  readonly from: NodeId;
+  /** The caller's own; empty if it has just joined. */
+  readonly peerUrls: readonly string[];
+  /** The member of which it wants a stream. */
+  readonly to: NodeId | undefined;
+  /** The host and port that it has dialed. */
+  readonly host: string;
+  /** Undefined if it is an etcd or a kvorum up to early 0.3.0. */
+  readonly timeline?: TimelineLabel | undefined;
 }

@@ -73,7 +73,7 @@ export class RequestHandler {
 
   /** Responds with 412 to members of other clusters or with an incompatible version. */
   #refuseIncompatible(request: IncomingMessage, response: ServerResponse): boolean {
-    const { settings } = this.#context;
+    const { settings, handlers } = this.#context;
     const reason = incompatibility(request.headers, settings);
     if (reason === undefined) return false;
     this.#warn(request, 'refused a peer request', {
@@ -84,6 +84,8 @@ export class RequestHandler {
       'local-member-server-version': settings.version,
     });
     refuse(request, response, 412, reason);
+    const call = callOf(request.headers);
+    if (call !== undefined && call.clusterId !== settings.clusterId) handlers.calledByOther?.(call);
     return true;
   }
 

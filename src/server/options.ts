@@ -66,6 +66,10 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
    * one; absent or 0: not at all.
    */
   readonly listenForCallsMs?: number;
+  /** The advertised peer URL may be a default, so its cluster may know this member by any name. */
+  readonly mayLackPeerUrl?: boolean;
+  /** The system has chosen the peer port, so a cluster that dials it means an earlier process. */
+  readonly hasRandomPeerPort?: boolean;
   /** Without data, get a new identity from the cluster, and give one to others that ask. */
   readonly autoReplace?: boolean;
   /**
@@ -162,6 +166,8 @@ export interface WitnessPlace {
 
 /** The repairs of a member's store. It outlives the member, which is reopened for each one. */
 export interface Repairs {
+  /** The call that has ended the last run (`start/late-calls.ts`), until the data is open again. */
+  lateCall?: Call | undefined;
   /** From the moment when damage is found until the data is open again. */
   isUnderWay: boolean;
   completed: number;

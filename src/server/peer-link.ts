@@ -4,7 +4,13 @@ import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
 import type { TimelineLabel } from '../base/timeline.js';
 import type { Cluster, Member } from '../membership/index.js';
-import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
+import type {
+  Call,
+  ListedMember,
+  PeerNetwork,
+  PeerStatistics,
+  RaftTransport,
+} from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
@@ -65,6 +71,11 @@ export interface PeerHealth {
   healedCount(id: NodeId): number;
 }
 
+export interface CallListener {
+  /** See `PeerHandlers`. */
+  calledByOther(call: Call): void;
+}
+
 export interface RemovalListener {
   /** This member reports that the local one was removed from the cluster. */
   removedBy(id: NodeId): void;
@@ -86,6 +97,7 @@ export class PeerLink {
   #health: PeerHealth | undefined;
   #takesPart = false;
   #guard: MessageGuard | undefined;
+  #calls: CallListener | undefined;
   #removals: RemovalListener | undefined;
 
   constructor(options: PeerLinkOptions, dependencies: PeerLinkDependencies) {
@@ -102,6 +114,7 @@ export class PeerLink {
         saveSnapshot: (message, database) => this.#save(message, database),
         label: () => this.#guard?.label,
         introduced: (id, label, peerUrls) => this.#guard?.introduced(id, label, peerUrls),
+        calledByOther: (call) => this.#calls?.calledByOther(call),
         streamReopened: (id) => this.#guard?.streamReopened(id),
         isRemoved: (id) => cluster.isRemoved(id),
         reportUnreachable: (id) => {
@@ -131,7 +144,8 @@ export class PeerLink {
   }
 
   /** Call it before {@link start}. */
-  attach(guard: MessageGuard, removals: RemovalListener): void {
+  attach(guard: MessageGuard, removals: RemovalListener, calls?: CallListener): void {
+    this.#calls = calls;
     this.#removals = removals;
     this.#guard = guard;
   }

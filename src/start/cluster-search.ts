@@ -10,6 +10,7 @@ import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
 import { identify } from './identity.js';
 import { findByUrls } from './join.js';
 import {
+  findUnadvertised,
   type KnownCluster,
   recallCluster,
   rememberCluster,
@@ -60,6 +61,7 @@ export class ClusterSearch {
     const start = this.#start;
     const { flags, progress } = start;
     if (looksForCluster(flags)) await this.#lookForCluster();
+    if (this.#known.unadvertised) return this.#known;
     if (asksFirst(flags, this.#known)) {
       reportOrigin(progress.origin, start);
       if (!looksForCluster(flags)) return this.#known;
@@ -112,6 +114,7 @@ export class ClusterSearch {
       this.#start.logger.info('this address belongs to a cluster', fields);
     }
     this.#remembered = cluster;
+    this.#learn({ unadvertised: cluster && findUnadvertised(cluster, this.#start.options) });
     this.#noteClusterIds();
   }
 

@@ -55,6 +55,8 @@ export interface WholeDirectory {
   /** Its last run is known to have been without `--force-new-cluster`. */
   readonly ranWithoutForce?: boolean | undefined;
   readonly address?: ChangedAddress | undefined;
+  /** It is a cluster of one to which no client has written, and another cluster has dialed it. */
+  readonly givesWay?: boolean;
 }
 
 /** The member advertises other peer URLs than its data, or `--new-addresses`, has for it. */
@@ -170,6 +172,14 @@ export interface PeerFacts extends InitialMember {
   readonly onlyJoins?: boolean;
 }
 
+export interface UnadvertisedAddress {
+  /** The `host:port` that was dialed. */
+  readonly host: string;
+  readonly advertised: readonly string[];
+  readonly clusterId: string;
+  readonly callerUrls: readonly string[];
+}
+
 /** What peers, backup and witness say. */
 export interface Surroundings {
   readonly peers: readonly PeerFacts[];
@@ -177,6 +187,8 @@ export interface Surroundings {
    * The clusters that have a member at this address, according to incoming requests and the backup.
    */
   readonly knownClusterIds?: readonly bigint[] | undefined;
+  /** Set if a cluster has dialed this member at an address that its settings lack. */
+  readonly unadvertised?: UnadvertisedAddress | undefined;
   /** Whether `--backup-url` has data of this cluster. */
   readonly backup: 'none' | 'saved' | 'unreadable';
   /** Why the list of members cannot be read from the backup now; otherwise ''. */

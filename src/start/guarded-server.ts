@@ -8,6 +8,7 @@ import { CampaignHold } from './campaign-hold.js';
 import { unusedForceToken } from './force-token.js';
 import { findClusterWithout } from './former-member.js';
 import { rememberCluster } from './known-cluster.js';
+import { LateCalls } from './late-calls.js';
 import { type OpenedMember, openMemberData } from './open-member.js';
 import { ASK_INTERVAL_MS, PeerTimelines } from './peer-timelines.js';
 import { hasHadLeader } from './raft-log.js';
@@ -25,6 +26,7 @@ export class GuardedServer extends KvorumServer {
   readonly timelineGuard: TimelineGuard;
   readonly campaignHold: CampaignHold;
   readonly standingAnswers: StandingAnswers;
+  readonly lateCalls: LateCalls;
   readonly #timelineKeeper: TimelineKeeper;
   readonly #opened: OpenedMember;
   #gate: BootstrapGate | undefined;
@@ -82,7 +84,8 @@ export class GuardedServer extends KvorumServer {
     this.timelineGuard = guard;
     this.standingAnswers = new StandingAnswers(options, own, { ...tools, guard, hold });
     this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, publisher });
-    peers.attach(guard, stops);
+    this.lateCalls = new LateCalls(options, own, { ...tools, fail: (error) => this.fail(error) });
+    peers.attach(guard, stops, this.lateCalls);
     this.hooks = {
       tookOver: () => this.#timelineKeeper.tookOver(),
       stopping: () => data.timelineFile.save(),

@@ -32,6 +32,7 @@ import {
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
 import { checkForceToken, refusalMark, unusedForceToken } from './force-token.js';
+import { isUnusedCluster } from './late-calls.js';
 import { findChangedAddress, reportDamaged } from './new-addresses.js';
 import { isUnusedBootstrap, removeForeignMark, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
@@ -202,6 +203,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       ranWithoutForce: (await readTimelineFile(start))?.ranWithoutForce,
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
+      givesWay: start.repairs?.lateCall !== undefined && isUnusedCluster({ log, state }, options),
       forceOnce:
         oldToken && oldToken === options.forceNewClusterOnce
           ? 'outdated'

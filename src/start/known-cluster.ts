@@ -6,6 +6,7 @@
  */
 
 import { layoutOf } from '../base/layout.js';
+import { isLocalUrl } from '../base/local-url.js';
 import { areSameUrls } from '../base/new-addresses.js';
 import { tokenDigest } from '../base/timeline.js';
 import { formatId } from '../membership/index.js';
@@ -14,6 +15,7 @@ import type { InitialMember, ServerOptions } from '../server/options.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { type Disk, readWholeFile } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
+import type { UnadvertisedAddress } from './facts.js';
 import { mayHaveToken } from './identity.js';
 
 /** Limits of the stored file; both are far above what a real cluster needs. */
@@ -24,6 +26,8 @@ export interface KnownCluster {
   readonly clusterId: bigint;
   /** The id of the timeline of the first caller that had one. */
   readonly timeline?: string | undefined;
+  /** The `host:port` that the first caller has dialed. */
+  readonly host?: string | undefined;
   /** The members that have called, named by their ids, and those found in the backup. */
   readonly members: readonly InitialMember[];
 }
@@ -39,13 +43,23 @@ export function withCalls(
   calls: readonly Call[],
   options: ServerOptions,
 ): KnownCluster | undefined {
-  const evidence = calls.filter((call) => isEvidence(call, options));
+  return withCallers(
+    known,
+    calls.filter((call) => isEvidence(call, options)),
+  );
+}
+
+export function withCallers(
+  known: KnownCluster | undefined,
+  evidence: readonly Call[],
+): KnownCluster | undefined {
   const clusterId = evidence.at(-1)?.clusterId;
   if (clusterId === undefined) return known;
   const callers = evidence
     .filter((call) => call.clusterId === clusterId)
     .map(({ from, peerUrls }) => ({ name: formatId(from), peerUrls }));
-  const cluster = withMembers(known, clusterId, callers);
+  const found = withMembers(known, clusterId, callers);
+  const cluster = found.host === undefined ? { ...found, host: evidence.at(-1)?.host } : found;
   const timeline = evidence.at(-1)?.timeline?.id;
   return timeline && cluster.timeline === undefined ? { ...cluster, timeline } : cluster;
 }
@@ -70,7 +84,7 @@ export function withMembers(
 }
 
 function isEvidence(call: Call, options: ServerOptions): boolean {
-  const { initialMembers, initialClusterToken } = options;
+  const { initialMembers } = options;
   const { clusterId, memberId } = initialClusterOf(options);
   if (call.clusterId === clusterId) {
     // The caller has another member id for this address, so this member was replaced at some time.
@@ -81,7 +95,12 @@ function isEvidence(call: Call, options: ServerOptions): boolean {
       peerUrls.some((url) => call.peerUrls.includes(url)),
     );
   }
-  if (call.to === memberId) return true;
+  return call.to === memberId || isFromOwnCluster(call, options);
+}
+
+/** Whether a call with another cluster id is meant for this member, and its token does not ask for a new cluster. */
+export function isFromOwnCluster(call: Call, options: ServerOptions): boolean {
+  const { initialClusterToken } = options;
   const caller = { id: call.from, peerUrls: call.peerUrls };
   const { token = '' } = call.timeline ?? {};
   const isStored = token === '' ? undefined : token === tokenDigest(initialClusterToken);
@@ -90,21 +109,47 @@ function isEvidence(call: Call, options: ServerOptions): boolean {
   );
 }
 
-/** Whether the caller has dialed our own host name. A stale DNS entry may send another cluster's calls here. */
-export const isDialed = ({ host }: Call, { advertisePeerUrls }: ServerOptions): boolean =>
-  advertisePeerUrls.some((url) => url.toLowerCase().endsWith(`//${host.toLowerCase()}`));
+const hasHost = (urls: readonly string[], host: string): boolean =>
+  urls.some((url) => url.toLowerCase().endsWith(`//${host.toLowerCase()}`));
+
+/**
+ * Whether the caller has dialed our own host name. A stale DNS entry may send another cluster's calls here.
+ * A member without a peer URL of its own does not know its name, so any may be the right one.
+ */
+export const isDialed = ({ host }: Call, options: ServerOptions): boolean =>
+  options.mayLackPeerUrl === true || hasHost(options.advertisePeerUrls, host);
+
+const withoutLocalhost = (text: string): string => text.replace(/localhost|\[::1\]/i, '127.0.0.1');
+
+/** Undefined if this member can find itself in the list of that cluster. */
+export function findUnadvertised(
+  { host, clusterId, members }: KnownCluster,
+  { name, advertisePeerUrls: advertised, initialMembers }: ServerOptions,
+): UnadvertisedAddress | undefined {
+  const own = [
+    ...advertised,
+    ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
+  ];
+  if (!host || !own.every(isLocalUrl)) return undefined;
+  // A join compares addresses, so `localhost` may stand for 127.0.0.1.
+  if (hasHost(own.map(withoutLocalhost), withoutLocalhost(host))) return undefined;
+  const callerUrls = members.flatMap(({ peerUrls }) => peerUrls);
+  return { host, advertised, clusterId: formatId(clusterId), callerUrls };
+}
 
 export function rememberCluster(
-  { clusterId, timeline, members }: KnownCluster,
+  { clusterId, timeline, host, members }: KnownCluster,
   { options, disk }: Dependencies,
+  dataDir = options.dataDir,
 ): Promise<void> {
   const json = {
     token: options.initialClusterToken,
     cluster: formatId(clusterId),
     timeline,
+    host,
     members,
   };
-  return writeSmallFile(disk, layoutOf(options.dataDir).knownClusterFile, JSON.stringify(json));
+  return writeSmallFile(disk, layoutOf(dataDir).knownClusterFile, JSON.stringify(json));
 }
 
 /**
@@ -129,8 +174,9 @@ export async function recallCluster({
     }));
     if (clusterId === undefined) return unreadable;
     const timeline = typeof json.timeline === 'string' ? json.timeline : undefined;
+    const host = typeof json.host === 'string' ? json.host : undefined;
     return json.token === options.initialClusterToken
-      ? { clusterId, timeline, members }
+      ? { clusterId, timeline, host, members }
       : undefined;
   } catch {
     return unreadable;

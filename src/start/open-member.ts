@@ -145,6 +145,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     if (repairs !== undefined) {
       repairs.isUnderWay = false;
       repairs.hasOpened = true;
+      repairs.lateCall = undefined;
     }
     return {
       log,

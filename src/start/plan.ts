@@ -16,6 +16,7 @@ import {
   type StartProgress,
   type Surroundings,
   UNKNOWN_ORIGIN,
+  type UnadvertisedAddress,
   type WholeDirectory,
 } from './facts.js';
 
@@ -77,6 +78,12 @@ export const EXISTING_BLOCKS_RESTORE =
   'a member with --initial-cluster-state=existing takes no part in --initial-restore-url: if all have lost their data, remove that setting';
 const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
 
+const GIVE_WAY: StartPlan = {
+  kind: 'set-aside',
+  reason: 'another cluster lists this member, so it gives up its own, which has never had a key',
+  isAlarming: true,
+};
+
 function refuse(reason: string, ...remedies: Remedy[]): StartPlan {
   return { kind: 'refuse', reason, remedies };
 }
@@ -101,6 +108,7 @@ export function planStart(
 ): StartPlan {
   switch (directory.kind) {
     case 'whole':
+      if (directory.givesWay) return GIVE_WAY;
       return (
         planReturn(directory, flags, surroundings) ??
         unlessExcluded(planAtAddress(directory, flags, surroundings, progress), directory)
@@ -110,6 +118,7 @@ export function planStart(
     case 'blank':
       if (flags.listProblem) return refuse(flags.listProblem);
       if (isBeyondSize(flags)) return refuseBeyondSize(flags);
+      if (surroundings.unadvertised) return refuseUnadvertised(surroundings.unadvertised);
       return planWithoutData(directory, flags, surroundings, progress);
     case 'etcd':
       return { kind: 'take-over', reason: 'an etcd has run here last' };
@@ -150,6 +159,16 @@ export function isBeyondSize({ isNumbered, initialNames, name }: StartFlags): bo
 
 function refuseBeyondSize({ name, initialNames }: StartFlags): StartPlan {
   return refuse(`${name} is not within --cluster-size=${initialNames.length}`);
+}
+
+function refuseUnadvertised(address: UnadvertisedAddress): StartPlan {
+  const { host, advertised, clusterId, callerUrls } = address;
+  return refuse(
+    `cluster ${clusterId} at ${callerUrls.join()} dials this member at ${host}, but it advertises ` +
+      `${advertised.join()} and has no data. To join, start it with the settings that "member add" has printed: ` +
+      '--name, --initial-advertise-peer-urls, --initial-cluster and --initial-cluster-state=existing. As ' +
+      'variables in a shell, they need "export". To begin a separate cluster, set a new --initial-cluster-token',
+  );
 }
 
 /** For the data of a numbered member that has left its cluster; undefined for any other. */

@@ -12,6 +12,8 @@ import { appliedPosition } from '../server/raft-node.js';
 import { type InitialCluster, initialClusterOf } from '../server/state/initial-cluster.js';
 import { restoreState } from '../server/state/state.js';
 import { assertNotInUse } from '../storage/backend/index.js';
+import { makeDurableDirectory } from '../storage/make-directory.js';
+import { removeWal, walExists } from '../storage/wal/index.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { reportOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
@@ -20,7 +22,7 @@ import { forceNewCluster } from './force-new-cluster.js';
 import { enableInitialAuth } from './initial-auth.js';
 import { closeDirectory, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
-import { isDialed } from './known-cluster.js';
+import { isDialed, rememberCluster, withCallers } from './known-cluster.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
 import { beginRestoredTimeline, dropInheritedTimeline } from './own-timeline.js';
 import { EXISTING_BLOCKS_RESTORE, type StartPlan } from './plan.js';
@@ -55,6 +57,7 @@ export async function prepare(
   if (directory.kind === 'blank') return await prepareBlank(plan, directory, surroundings, start);
   if (directory.kind === 'damaged')
     return (await directory.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
+  if (directory.kind === 'whole' && directory.givesWay) return await giveWay(directory, start);
   if (plan.kind === 'set-aside') return await setAside(directory, start);
   if (directory.kind === 'etcd') {
     await takeOverEtcdData({ ...layout, etcdDatabase: directory.etcdDatabase }, start);
@@ -101,6 +104,26 @@ async function setAside(
   await disk.rename(layout.memberDirectory, layout.replacedMember);
   await disk.syncDirectory(options.dataDir);
   if (repairs !== undefined && directory.kind !== 'whole') repairs.completed++;
+  return 'inspect again';
+}
+
+/**
+ * Replaces an unused cluster of one by a member without data that knows of the caller. The old files are
+ * deleted: set aside, they would replace an earlier copy that has data. If a crash leaves the old WAL, the
+ * member starts on it, and is called again.
+ */
+async function giveWay(directory: Inspected, start: Start): Promise<Prepared> {
+  const { layout, disk, repairs } = start;
+  const cluster = withCallers(undefined, repairs?.lateCall ? [repairs.lateCall] : []);
+  invariant(cluster !== undefined, 'a member gives way only after a call');
+  await closeDirectory(directory);
+  await assertNotInUse(layout.backendPath, disk);
+  await disk.removeTree(layout.initialRestore);
+  await makeDurableDirectory(layoutOf(layout.initialRestore).memberDirectory, disk);
+  await rememberCluster(cluster, start, layout.initialRestore);
+  await takeRestored(start);
+  if (await walExists(disk, layout.walDirectory)) await removeWal(disk, layout.walDirectory);
+  await disk.removeTree(layout.initialRestore);
   return 'inspect again';
 }
 
@@ -206,7 +229,7 @@ async function rejoinByAny(
 }
 
 /**
- * Replaces the blank member by the restored one. A crash leaves one of them or neither, never a
+ * Replaces the blank member by the one in `initialRestore`. A crash leaves one of them or neither, never a
  * mixture.
  */
 async function takeRestored({ options, layout, disk }: Start): Promise<void> {

@@ -74,7 +74,13 @@ export async function rejoin(
   const asBefore = isUnused ? { ...listed, memberId: old.id } : undefined;
   if (options.autoReplace !== true) {
     if (asBefore !== undefined) return asBefore;
-    const { message } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
+    const { message: usual } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
+    const awaited = listed.members.flatMap((member) => (member.name === '' ? member.peerUrls : []));
+    const message =
+      old || awaited.length === 0
+        ? usual
+        : `the cluster waits for a new member at ${awaited.join(' and ')}; if that is this one, start it with the ` +
+          `settings that "member add" has printed, including --initial-advertise-peer-urls; if not, ${usual}`;
     const isOfFlags =
       initialClusterState === 'existing' ||
       listed.clusterId === initialClusterOf(options).clusterId;

@@ -1,8 +1,10 @@
 import type { Clock } from '../base/clock.js';
 import { backOffMs, Scope } from '../base/scope.js';
+import type { Call } from '../peer/index.js';
 import type { Repairs } from '../server/options.js';
 import { damageBehind } from '../storage/backend/index.js';
 import type { FullDisk } from './full-disk.js';
+import { LateCallError } from './late-calls.js';
 
 /** A disk that keeps damaging what it gets must not keep the other members busy. */
 const PAUSES = { firstMs: 250, longestMs: 60_000 };
@@ -19,11 +21,13 @@ export interface Stoppable {
  * Restarts a member within its process. A member that finds damage in its store closes everything,
  * so that clients and the leadership move to other members. Its next start repairs the store.
  * So does one whose disk is full; its next start comes when there is room.
+ * An unused cluster of one starts again to give way to the cluster that lists it.
  */
 export class Restarts implements Repairs {
   isUnderWay = false;
   completed = 0;
   hasOpened = false;
+  lateCall: Call | undefined;
   readonly #scope: Scope;
   readonly #fullDisk: FullDisk | undefined;
   #lacksRoom = false;
@@ -68,7 +72,10 @@ export class Restarts implements Repairs {
             member = await starting;
           } catch (failure) {
             // A stop ends the start with some error. The note on the disk keeps the damage known.
-            const isKnown = this.#lacksRoom || damageBehind(error) !== undefined;
+            const isKnown =
+              this.#lacksRoom ||
+              error instanceof LateCallError ||
+              damageBehind(error) !== undefined;
             if (this.signal.aborted && isKnown) return;
             throw failure;
           }
@@ -99,6 +106,10 @@ export class Restarts implements Repairs {
 
   /** Rethrows the failure unless a new start can repair it. */
   async #pauseAfter(failure: unknown): Promise<void> {
+    if (failure instanceof LateCallError) {
+      this.lateCall = failure.call;
+      return await this.#scope.sleep(PAUSES.firstMs);
+    }
     if (damageBehind(failure) === undefined) {
       if (this.signal.aborted || (await this.#fullDisk?.isCauseOf(failure)) !== true) throw failure;
       this.#lacksRoom = true;

@@ -31,7 +31,7 @@ export interface StopReasonsDependencies {
  *
  * The other reasons in docs/emergencies.md are decided elsewhere: a numbered member has lost its
  * place (`former-member.ts`), the leader counts on entries that the log lacks (`raft/log/raft-log.ts`),
- * or the initial corruption check fails.
+ * the initial corruption check fails, or a cluster with another id lists it (`late-calls.ts`).
  *
  * Stopping is never needed to keep two logs apart; `timeline-guard.ts` does that.
  */
@@ -75,20 +75,23 @@ export class StopReasons {
     if (isLeader && hasData(this.#data) && !hasHadLeader(log)) stopBecause(UNWRITTEN);
     // Before an entry of its own term, the store may lack writes, or the entry that adds the caller.
     if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
-    if (this.#isUnwritten) stopBecause(UNWRITTEN);
+    if (isUnwritten(state, this.#options)) stopBecause(UNWRITTEN);
     else if (isLeader && this.#hasOwnId(caller)) stopBecause(OLD_COPY);
-  }
-
-  get #isUnwritten(): boolean {
-    const { store, lessor, auth } = this.#data.state;
-    const initialCount = this.#options.initialRootPasswordFile ? 1 : 0;
-    const hasAccounts = Math.max(auth.users().length, auth.roles().length) > initialCount;
-    return store.revision === EMPTY_REVISION && lessor.size === 0 && !hasAccounts;
   }
 
   #hasOwnId({ label }: KnownPeer): boolean {
     return Boolean(label?.id) && label?.id === timelineOf(this.#data)?.id;
   }
+}
+
+/** Whether the store has never had a key, and has no leases, users or roles of clients. */
+export function isUnwritten(
+  { store, lessor, auth }: OwnData['state'],
+  { initialRootPasswordFile }: ServerOptions,
+): boolean {
+  const initialCount = initialRootPasswordFile ? 1 : 0;
+  const hasAccounts = Math.max(auth.users().length, auth.roles().length) > initialCount;
+  return store.revision === EMPTY_REVISION && lessor.size === 0 && !hasAccounts;
 }
 
 /**

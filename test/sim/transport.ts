@@ -318,6 +318,10 @@ export class SimTransport implements RaftTransport {
     const isListed = target.#peers.get(memberId)?.isMember === true;
     if (isListed && target.#options.clusterId === clusterId) this.#openStream(id, peer, target);
     this.#handlers.introduced?.(id, target.#handlers.label?.(), []);
+    if (target.#options.clusterId === clusterId) return;
+    const { peerUrls } = this.#options;
+    const call = { clusterId, from: memberId, peerUrls, to: id, host: `${peer.host}:2380` };
+    target.#handlers.calledByOther?.({ ...call, timeline: this.#handlers.label?.() });
   }
 
   /** A member that has removed this one closes its stream, and answers the next attempt with 410. That is the last. */

@@ -1,0 +1,81 @@
+import type { Clock } from '../base/clock.js';
+import type { Call } from '../peer/index.js';
+import type { ServerOptions } from '../server/options.js';
+import type { RaftDriver } from '../server/replication/raft-driver.js';
+import { isFromOwnCluster } from './known-cluster.js';
+import type { OwnData } from './landmarks.js';
+import { timelineOf } from './own-timeline.js';
+import { isUnwritten } from './stop-reasons.js';
+
+/** A cluster dials ten times a second, so after this time it has stopped. */
+const RECENT_MS = 10_000;
+
+/** Ends a run. The next start in this process gives up the unused cluster (`restarts.ts`). */
+export class LateCallError extends Error {
+  override readonly name = 'LateCallError';
+  readonly call: Call;
+
+  constructor(call: Call) {
+    super('another cluster lists this member, whose own cluster is unused');
+    this.call = call;
+  }
+}
+
+export interface LateCallsDependencies {
+  readonly scope: Clock;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
+  readonly fail: (error: Error) => void;
+}
+
+/**
+ * A member that was meant to join may have bootstrapped a cluster of one before its cluster dialed it.
+ * If no client has written to it, it starts again as a member without data. Otherwise it keeps its
+ * keys, and has a finding.
+ */
+export class LateCalls {
+  readonly #options: ServerOptions;
+  readonly #data: OwnData;
+  readonly #dependencies: LateCallsDependencies;
+  #last: { readonly call: Call; readonly atMs: number } | undefined;
+
+  constructor(options: ServerOptions, data: OwnData, dependencies: LateCallsDependencies) {
+    this.#options = options;
+    this.#data = data;
+    this.#dependencies = dependencies;
+  }
+
+  get recent(): Call | undefined {
+    const { call, atMs = 0 } = this.#last ?? {};
+    return this.#dependencies.scope.nowMs() - atMs < RECENT_MS ? call : undefined;
+  }
+
+  /** A member with another cluster id has dialed this one. */
+  calledByOther(call: Call): void {
+    const { scope, driver, fail } = this.#dependencies;
+    const options = this.#options;
+    const { state } = this.#data;
+    if (options.hasRandomPeerPort || call.peerUrls.length === 0) return;
+    if (!hasBeenAlone(this.#data) || !isFromOwnCluster(call, options)) return;
+    // Before an entry of its own term, the store may lack writes.
+    if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
+    if (isUnwritten(state, options)) fail(new LateCallError(call));
+    else this.#last = { call, atMs: scope.nowMs() };
+  }
+}
+
+function hasBeenAlone(data: Pick<OwnData, 'log' | 'state'>): boolean {
+  const { cluster } = data.state;
+  const isAlone = cluster.memberCount === 1 && cluster.removedIds().length === 0;
+  // After an early write, the timeline of a bootstrap has the kind `upgrade`.
+  return isAlone && ['bootstrap', 'upgrade'].includes(timelineOf(data)?.kind ?? '');
+}
+
+/** Checks again after the stop, because a write may have reached the WAL meanwhile. */
+export function isUnusedCluster(
+  data: Pick<OwnData, 'log' | 'state'>,
+  options: ServerOptions,
+): boolean {
+  const { log, state } = data;
+  const isApplied = state.backend.consistentIndex === log.storage.lastIndex();
+  return isApplied && hasBeenAlone(data) && isUnwritten(state, options);
+}
