@@ -59,6 +59,8 @@ export const RETIRED_DATABASE = 'db.etcd';
 export interface MemberLayout {
   readonly memberDirectory: string;
   readonly walDirectory: string;
+  /** The WAL of a restore while it is moved to `--wal-dir`. */
+  readonly movingWal: string;
   readonly snapDirectory: string;
   readonly backendPath: string;
   /** What the last repair has set aside. */
@@ -115,6 +117,7 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
   return {
     memberDirectory,
     walDirectory: walDir || join(memberDirectory, 'wal'),
+    movingWal: join(memberDirectory, 'wal.restored'),
     snapDirectory: join(memberDirectory, 'snap'),
     backendPath: join(memberDirectory, 'backend'),
     damagedBackend: join(memberDirectory, 'backend.damaged'),

@@ -6,7 +6,8 @@
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { CorruptStoreError } from '../mvcc/index.js';
-import { checkConsistency, checkNeverHadLog } from '../recovery/directory/log-checks.js';
+import { checkConsistency, checkNeverHadLog, FIND_LOG } from '../recovery/directory/log-checks.js';
+import { readDatabaseFacts } from '../recovery/migration/etcd-database.js';
 import { hasOwnData, isBehindLog } from '../recovery/migration/take-over.js';
 import type { RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase } from '../server/member-marker.js';
@@ -37,6 +38,7 @@ import { findChangedAddress, reportDamaged } from './new-addresses.js';
 import { isUnusedBootstrap, removeForeignMark, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { StoreRepair } from './repair/store-repair.js';
+import { adviceForInnerWal, moveRestoredWal } from './restored-wal.js';
 import { readTimelineFile } from './timeline-file.js';
 
 export interface OpenBackend {
@@ -77,7 +79,11 @@ export async function inspect(start: Start): Promise<Inspected> {
     return await inspectMember(start).catch((error: unknown) => inspectDamage(error, start));
   } catch (error) {
     if (!(error instanceof WalError) || error instanceof WalFailedError) throw error;
-    return { kind: 'broken-log', problem: error.message, damage: error };
+    const advice = await adviceForInnerWal(start);
+    if (advice === undefined) return { kind: 'broken-log', problem: error.message, damage: error };
+    // The usual first advice is to set --wal-dir.
+    const problem = `${error.message.replace(`; ${FIND_LOG}`, '')}; ${advice}`;
+    return { kind: 'broken-log', problem, damage: error };
   }
 }
 
@@ -123,7 +129,16 @@ async function inspectMember(start: Start): Promise<Inspected> {
       const problem = `${path} is used by a running etcd: stop it first`;
       if (await disk.isLocked(path)) return { kind: 'locked', problem };
     }
-    if (!(await hasOwnData(layout.backendPath, disk))) return { kind: 'etcd', etcdDatabase };
+    if (!(await hasOwnData(layout.backendPath, disk))) {
+      // The conversion reports a database that cannot be read.
+      const readApplied = (): Promise<number> =>
+        readDatabaseFacts(disk, etcdDatabase).then(
+          ({ index }) => index,
+          () => Number.POSITIVE_INFINITY,
+        );
+      await moveRestoredWal(readApplied, start);
+      return { kind: 'etcd', etcdDatabase };
+    }
   }
   await recoverStagedBackend(layout, start);
   const opened = await openStore(start);
@@ -166,6 +181,7 @@ async function openStore(start: Start): Promise<OpenBackend> {
 async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected> {
   const { options, layout, disk } = start;
   const { backend, failed } = opened;
+  if (backend.consistentIndex > 0) await moveRestoredWal(() => backend.consistentIndex, start);
   if (!(await walExists(disk, layout.walDirectory))) {
     await checkNeverHadLog(backend.consistentIndex, layout, disk);
     return { ...opened, kind: 'blank', hasOtherBootstrap: false };

@@ -9,7 +9,7 @@ import { type LogExtent, logMismatch } from './log-mismatch.js';
 /** The store is empty, although the WAL begins after its first entry. */
 export class MissingStoreError extends BackendCorruptError {}
 
-const FIND_LOG = 'if the WAL is in another directory, set --wal-dir and do nothing else';
+export const FIND_LOG = 'if the WAL is in another directory, set --wal-dir and do nothing else';
 
 const positionText = (consistentIndex: number, { backendPath }: MemberLayout): string =>
   `the backend ${backendPath} has applied entry ${consistentIndex}`;

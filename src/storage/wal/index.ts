@@ -44,6 +44,7 @@ export {
 } from './record-encoder.js';
 export { readRecords } from './record-reader.js';
 export { repairWal } from './repair.js';
+export { copyRestoredWal, type RestoredWal, readRestoredWal, readWalMetadata } from './restored.js';
 export { listSegments, walExists } from './segments.js';
 export { syncMarkPath } from './sync-mark.js';
 export type { WalDependencies, WalOptions } from './wal.js';

@@ -114,7 +114,7 @@ export async function removeMarkOfRestored(disk: Disk, directory: string): Promi
 }
 
 /** Durably, so that it is never taken for the mark of the next WAL. */
-async function removeSyncMark(disk: Disk, directory: string): Promise<void> {
+export async function removeSyncMark(disk: Disk, directory: string): Promise<void> {
   if (!(await disk.exists(syncMarkPath(directory)))) return;
   await disk.remove(syncMarkPath(directory));
   await disk.syncDirectory(directory);
