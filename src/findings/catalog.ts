@@ -155,6 +155,10 @@ export const CATALOG = {
     'A member lacks writes that are older than 30 seconds',
     'Let it catch up before you stop another one. If this lasts, check its disk and network.',
   ),
+  restore_unused: warning(
+    'Restored data lies beside the data directory, and this member does not serve it',
+    'To serve it, stop the member, and start it with that --data-dir, or move its `member` directory aside and restore into its own. If that data is not needed, delete it.',
+  ),
   peer_url_unknown: warning(
     'This member advertises a peer URL that the cluster does not know',
     'Run `etcdctl member update`, or correct --initial-advertise-peer-urls.',

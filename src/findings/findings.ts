@@ -36,6 +36,7 @@ import {
 } from './rules.js';
 import { Settings } from './settings.js';
 import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
+import { UnusedRestores } from './unused-restores.js';
 
 /**
  * The findings that are also logged. They cause harm only later, and nothing else in the member
@@ -43,6 +44,7 @@ import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
  */
 const LOGGED: ReadonlySet<string> = new Set<FindingName>([
   'listed_elsewhere',
+  'restore_unused',
   'peer_url_unknown',
   'certificate_expiring',
   'certificate_expired',
@@ -117,6 +119,7 @@ export class Findings {
     this.#samplers = [
       new Trends(server),
       new FreeSpace(server),
+      new UnusedRestores(server),
       new Links(server),
       new OwnAddress(server),
       new History(server),

@@ -33,6 +33,7 @@
  * `guarded-server.ts` then starts the member, and `restarts.ts` repeats all of it after damage.
  */
 
+export { findUnusedRestores } from '../recovery/directory/neighbours.js';
 export { FullDisk } from './full-disk.js';
 export { GuardedServer } from './guarded-server.js';
 export { openMemberData } from './open-member.js';

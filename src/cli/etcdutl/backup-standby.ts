@@ -1,6 +1,7 @@
 import { BackupError } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { followBackup, promoteStandby, type StandbyPosition } from '../../recovery/backup/index.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, Invocation } from '../framework/command.js';
@@ -20,6 +21,7 @@ import {
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { prepareHandOver } from './owner.js';
+import { warnOfUsedDirectories } from './used-directories.js';
 
 const DATA_DIR_OPTION = textOption('data-dir', '', 'the directory of the standby');
 
@@ -73,6 +75,7 @@ export const follow: Command<UtlContext> = {
     explained(async () => {
       const dataDir = dataDirOf(invocation);
       const dependencies = await dependenciesOf(context, invocation);
+      await warnOfUsedDirectories({ dataDir, name: 'default' }, context.terminal);
       const stopping = new AbortController();
       const stopListening = context.terminal.onInterrupt?.(() => {
         stopping.abort();
@@ -120,6 +123,7 @@ export const promote: Command<UtlContext> = {
         timeoutMs: context.options.duration('timeout'),
       };
       const dependencies = await dependenciesOf(context, invocation);
+      await warnOfUsedDirectories({ ...request, ...initialClusterOf(request) }, context.terminal);
       const { timeline, index, revision, unixMs, revisionBump } = await promoteStandby(
         { ...request, handOver: prepareHandOver(request.dataDir, request.walDir, context.logger) },
         dependencies,

@@ -50,6 +50,7 @@ import { atOption, momentWarning, TIME_EXAMPLES, wantedMoment } from './moment.j
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { forOwnersOf } from './owner.js';
 import { makeTemporaryDirectory } from './source.js';
+import { warnOfUsedDirectories } from './used-directories.js';
 
 /** Runs a command on the backup location given as its argument. `mayBeEmpty`: it needs no backup there. */
 function onBackup(
@@ -284,6 +285,7 @@ const restore: Command<UtlContext> = {
       walDir: options.text('wal-dir'),
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
     };
+    await warnOfUsedDirectories({ ...request, ...initialClusterOf(bootstrap) }, terminal);
     const restored = await forOwnersOf(request, logger, () =>
       restoreBackup(opened.storage, request, { clock: systemClock, logger }),
     );

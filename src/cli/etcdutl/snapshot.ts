@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.js';
 import { restoreSnapshot, snapshotStatus } from '../../recovery/restore/index.js';
 import { memberBehind } from '../../recovery/restore/snapshot-file.js';
 import { restoreMemberDirectory, salvageSnapshot } from '../../recovery/salvage/index.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { checkSnapshotTarget } from '../etcdctl/file-errors.js';
 import { UsageError } from '../framework/arguments.js';
@@ -15,6 +16,7 @@ import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { rowPrinter, statusRow } from './output.js';
 import { forOwnersOf } from './owner.js';
 import { withSnapshotArgument } from './source.js';
+import { warnOfUsedDirectories } from './used-directories.js';
 
 const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
@@ -75,6 +77,7 @@ async function runRestore(
     revisionBump,
   };
   const tools = { disk: nodeDisk, clock: systemClock, logger };
+  await warnOfUsedDirectories({ ...request, ...initialClusterOf(request) }, terminal);
   try {
     await forOwnersOf(request, logger, () =>
       dir === undefined

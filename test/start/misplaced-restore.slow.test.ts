@@ -1,0 +1,112 @@
+/** Restores that miss the directories of their member. */
+import assert from 'node:assert/strict';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { findUnusedRestores } from '../../src/recovery/directory/neighbours.js';
+import { nodeDisk } from '../../src/storage/disk.js';
+import { runCommand, untilPrinted } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
+import { type Member, startMember } from '../support/member.js';
+import { repositoryRoot } from '../support/repository.js';
+
+const KVORUM = join(repositoryRoot, 'bin', 'kvorum');
+const WARNING = /^warning: (.*) is a member's data directory/gm;
+
+/** A member on `etcd/default` with the key `later`, and a snapshot without it. */
+async function saved(context: TestContext, flagsOf = (_root: string): string[] => []) {
+  const root = temporaryDirectory(context);
+  const dataDirectory = join(root, 'etcd', 'default');
+  const member = await startMember(context, { dataDirectory, flags: flagsOf(root) });
+  const file = join(root, 'saved.db');
+  const ask = (...words: string[]) =>
+    runCommand(KVORUM, [`--endpoints=${member.clientUrl}`, ...words]);
+  await ask('put', 'saved', '1');
+  await ask('snapshot', 'save', file);
+  await ask('put', 'later', '1');
+  const restore = async (dataDir: string, flags = flagsFor(member.name, member.peerUrl)) => {
+    const words = ['snapshot', 'restore', file, `--data-dir=${dataDir}`, ...flags];
+    const result = await runCommand(join(repositoryRoot, 'bin', 'etcdutl'), words);
+    return { ...result, warned: [...result.stderr.matchAll(WARNING)].map(([, path]) => path) };
+  };
+  const keys = async () => (await ask('get', '', '--prefix', '--keys-only')).stdout.trim();
+  return { root, parent: join(root, 'etcd'), member, ask, restore, keys };
+}
+
+const flagsFor = (name: string, url: string): string[] => [
+  `--name=${name}`,
+  `--initial-cluster=${name}=${url}`,
+  `--initial-advertise-peer-urls=${url}`,
+];
+
+const unusedFor = ({ dataDirectory: dataDir, name, peerUrl }: Member, isRestored = false) =>
+  findUnusedRestores(
+    { dataDir, name, isRestored, peerUrls: [peerUrl], otherPeerUrls: ['http://127.0.0.1:1'] },
+    nodeDisk,
+  );
+
+test('the command and the member notice a restore in or beside the data directory', async (context) => {
+  const { parent, member, ask, restore } = await saved(context);
+  const { dataDirectory } = member;
+  const misplaced = [
+    [join(dataDirectory, 'default'), []],
+    [join(parent, 'default.etcd'), []],
+    [join(parent, 'restored'), undefined],
+  ] as const;
+  for (const [path, flags] of misplaced) {
+    const { exitCode, warned } = await restore(path, flags && [...flags]);
+    assert.deepEqual([exitCode, warned], [0, [dataDirectory]], path);
+  }
+  const paths = misplaced.map(([path]) => path);
+  assert.deepEqual(await unusedFor(member), paths);
+  await member.stop();
+  await member.start();
+  await untilPrinted(/restore_unused/, () => ask('status'));
+
+  await member.stop();
+  renameSync(join(dataDirectory, 'member'), join(dataDirectory, 'member.damaged-1'));
+  mkdirSync(join(dataDirectory, 'member.part'));
+  assert.equal((await restore(dataDirectory)).exitCode, 0);
+  assert.deepEqual(await unusedFor(member, true), [], 'a later restore has found its place');
+});
+
+test('a member that starts empty below a restore reports it', async (context) => {
+  const { root, parent, member, ask, restore } = await saved(context);
+  await member.stop();
+  renameSync(join(member.dataDirectory, 'member'), join(member.dataDirectory, 'member.old'));
+  const refused = await restore(parent);
+  assert.deepEqual([refused.exitCode, refused.warned], [1, [member.dataDirectory]]);
+  renameSync(member.dataDirectory, join(root, 'old'));
+  assert.equal((await restore(parent)).exitCode, 0);
+  await member.start();
+  await untilPrinted(/restore_unused/, () => ask('status'));
+});
+
+test('the directories of other members cause no alarm', async (context) => {
+  const { parent, member, restore } = await saved(context);
+  for (const [name, port] of [
+    ['fellow', 1],
+    ['stranger', 2],
+  ] as const) {
+    const path = join(parent, `${name}.etcd`);
+    assert.deepEqual((await restore(path, flagsFor(name, `http://127.0.0.1:${port}`))).warned, []);
+  }
+  const copy = join(parent, 'default.etcd');
+  await restore(copy, []);
+  await startMember(context, { dataDirectory: copy });
+  assert.deepEqual(await unusedFor(member), []);
+});
+
+test('beside an old --wal-dir, the printed command lets the restored member start', async (context) => {
+  const { member, restore, keys } = await saved(context, (root) => [
+    `--wal-dir=${join(root, 'my log')}`,
+  ]);
+  await member.stop();
+  rmSync(member.dataDirectory, { recursive: true });
+  await restore(member.dataDirectory);
+  await assert.rejects(member.start(), /the WAL of the restore is in \S+member\/wal/);
+  const command = /start again: (mkdir [^;]*)/.exec(member.output)?.[1] ?? assert.fail();
+  assert.equal((await runCommand('sh', ['-c', command])).exitCode, 0);
+  await member.start();
+  assert.equal(await keys(), 'saved');
+});
