@@ -25,6 +25,12 @@ const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
   'set-aside': 'it moves its old data aside',
 };
 
+/** A plan in words. Its name alone may mislead: `found` creates a cluster, because none was found. */
+export function actionOf(kind: PlanKind): string {
+  if (kind === 'wait') return 'it waits';
+  return kind === 'refuse' ? 'it does not start' : ACTIVITIES[kind];
+}
+
 /**
  * What the start is doing, for `/readyz` and other unauthenticated callers. It omits the advice,
  * which contains paths and flags.

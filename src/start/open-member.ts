@@ -7,7 +7,7 @@ import type { MemberData, RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase, tryToWriteMarker } from '../server/member-marker.js';
 import type { ServerOptions, StartActivity } from '../server/options.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
-import { activityOf } from './activity.js';
+import { actionOf, activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { refusalMark } from './force-token.js';
@@ -116,7 +116,7 @@ function planReporter({
       .child('server/start')
       [isAlarming ? 'warn' : 'info'](
         'start plan',
-        eventFields('start-plan', { plan: kind, reason }),
+        eventFields('start-plan', { plan: kind, action: actionOf(kind), reason }),
       );
   };
 }

@@ -161,6 +161,7 @@ export async function resumeLog(
   const { storage, snapshotIndex } = log;
   await disk.removeTree(layout.bootstrapMark);
   await disk.removeTree(layout.knownClusterFile);
+  const forceToken = forceTokenOf(options.name, storage, state.store.revision);
   logger.info('restarting local member', {
     'cluster-id': formatId(log.clusterId),
     'local-member-id': formatId(log.memberId),
@@ -170,7 +171,9 @@ export async function resumeLog(
     // Of several survivors of a lost quorum, the one with the newest last entry has the most writes.
     'last-term': storage.term(storage.lastIndex()),
     'last-index': storage.lastIndex(),
-    occasion: forceTokenOf(options.name, storage, state.store.revision),
+    'force-token': forceToken,
+    // Scripts read the token under this name.
+    occasion: forceToken,
   });
 }
 

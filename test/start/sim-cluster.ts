@@ -39,7 +39,7 @@ export class SimCluster {
   readonly bucket: SimBucket | undefined;
   readonly witness: SimWitness | undefined;
   /** Called for each line that a member logs. */
-  onLine: (machine: SimMachine, message: string) => void = () => {};
+  onLine: (machine: SimMachine, message: string, fields?: LogFields) => void = () => {};
   /** What the latest start has logged. */
   occasion = '';
   /** The operator has made two clusters of it, so its members differ. */
@@ -191,7 +191,7 @@ export class SimCluster {
     const info = (message: string, fields?: LogFields): void => {
       if (message === 'start plan') this.plans.push(`${machine.name}: ${fields?.plan}`);
       if (fields?.occasion !== undefined) this.occasion = `${fields.occasion}`;
-      this.onLine(machine, message);
+      this.onLine(machine, message, fields);
     };
     const warn = (message: string, fields?: LogFields): void => {
       this.log.push(`${machine.name}: ${message} ${fields?.reason ?? ''}`);

@@ -109,10 +109,10 @@ function unrelatedNotes({
 }
 
 const accept: Command<UtlContext> = {
-  usage: 'backup accept <url> --history {name}',
+  usage: 'backup accept <url> --history {timeline}',
   summary: 'Lets a cluster that began empty take the place of the data that was saved before',
   options: [
-    textOption('history', '', 'its name, as the warning shows it'),
+    textOption('history', '', 'the timeline to accept, as the warning names it'),
     CLUSTER_OPTION,
     KEY_OPTION,
   ],

@@ -66,7 +66,7 @@ const BEHIND: Verdict = {
   reason:
     'the other member has gone on alone, so this one may lack writes, and does not lead until it ' +
     'has caught up; if the other is lost for good and you accept the loss of those writes, start ' +
-    'this member again, and then with --force-new-cluster-once set to the force token in its log (the field "occasion")',
+    'this member again, and then with --force-new-cluster-once set to the "force-token" in its log',
 };
 
 export function verdictOn(finding: Finding, localId: NodeId): Verdict {
