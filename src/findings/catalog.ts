@@ -64,7 +64,7 @@ export const CATALOG = {
   ),
   listed_elsewhere: critical(
     'This member is a cluster of one with its own data, but another cluster lists it as a member',
-    'If it was meant to join, save its keys, stop it, move its `member` directory aside, and start it with the settings that `member add` has printed. Otherwise run `etcdctl member remove` in that cluster, or restart this member with a new --initial-cluster-token.',
+    'If it was meant to join, save its keys, stop it, move its `member` directory aside, and start it with the settings that `member add` has printed. Otherwise remove it from that cluster, or restart this member with a new --initial-cluster-token.',
   ),
   no_quorum: critical(
     'Too few members are reachable for a quorum',
@@ -157,7 +157,7 @@ export const CATALOG = {
   ),
   restore_unused: warning(
     'Restored data lies beside the data directory, and this member does not serve it',
-    'To serve it, stop the member, and start it with that --data-dir, or move its `member` directory aside and restore into its own. If that data is not needed, delete it.',
+    'To serve it, restart the member with that --data-dir. Or stop it, move its `member` directory aside, and put the restored `member` in its place. If that data is not needed, delete it.',
   ),
   peer_url_unknown: warning(
     'This member advertises a peer URL that the cluster does not know',

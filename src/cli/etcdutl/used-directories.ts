@@ -13,7 +13,7 @@ export async function warnOfUsedDirectories(
   for (const path of await findUsedDirectories(target, nodeDisk)) {
     terminal.writeError(
       `warning: ${path} is a member's data directory, and that member will not see data in ${resolve(target.dataDir)}. ` +
-        `Start it with ${own}; or stop it, move its "member" aside, and run this with ${shellLine(`--data-dir=${path}`)}\n`,
+        `Start it with ${own}; or stop it, move the content of its directory elsewhere, and run this with ${shellLine(`--data-dir=${path}`)}\n`,
     );
   }
 }
