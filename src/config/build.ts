@@ -255,7 +255,7 @@ function clientLimits(values: FlagValues): ClientLimits {
 function forceToken(text: string): string {
   if (text === '' || /^.+@\d+\.\d+(\.[0-9a-f]+)?$/s.test(text)) return text;
   throw invalidConfig(
-    '--force-new-cluster-once takes the force token: the field "occasion" in the line "restarting local member" of the ' +
+    '--force-new-cluster-once takes the force token: the field "force-token" in the line "restarting local member" of the ' +
       `survivor's log, like m1@7.4711.9c2e01ab, not ${goQuote(text)}`,
   );
 }

@@ -189,7 +189,7 @@ export class BootstrapGate {
     this.#reported.add(url + error);
     // Without a sign of an earlier cluster, this is a normal first start.
     const advice = this.hasFoundData
-      ? 'if they are lost for good, start one that has data with --force-new-cluster-once, and add this one'
+      ? 'if they are lost for good, force one that has data as "kvorum status --cluster" there advises, and add this one'
       : 'start them with the same --initial-cluster';
     this.#logger.warn(
       `waiting for other members: this one has no data, and most of them must confirm that it has never served; ${advice}`,

@@ -112,11 +112,17 @@ test('a file for another machine', async (t) => {
     assert.equal(readFileSync(`${file}.2`, 'utf8'), readFileSync(file, 'utf8'));
   });
 
+  await t.test('a member that has not started is listed by its id', async () => {
+    await add('c', `http://0.0.0.0:${(await freePortPair()) + 1}`, `${file}.3`);
+    const names = variablesIn(`${file}.3`).ETCD_INITIAL_CLUSTER?.replace(/=[^,]*/g, '').split(',');
+    assert.equal(new Set(names?.filter(Boolean)).size, 3);
+  });
+
   await t.test('an edited file stays, and so does the cluster', async () => {
     appendFileSync(file, 'ETCD_UI=true\n');
     const before = readFileSync(file, 'utf8');
-    assert.match((await add('c', 'http://127.0.0.1:2')).stderr, /has been edited/);
-    assert.deepEqual([await memberCount(), readFileSync(file, 'utf8')], [2, before]);
+    assert.match((await add('d', 'http://127.0.0.1:2')).stderr, /has been edited/);
+    assert.deepEqual([await memberCount(), readFileSync(file, 'utf8')], [3, before]);
   });
 
   await t.test('with authentication, only root gets the settings', async () => {

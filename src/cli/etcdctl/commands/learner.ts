@@ -100,7 +100,7 @@ async function describeProgress(
         {},
         STATUS_TIMEOUT_MS,
       );
-      return `the learner is at entry ${raftAppliedIndex} of ${raftIndex}`;
+      return `the learner is at entry ${raftAppliedIndex} of ${Math.max(raftIndex, raftAppliedIndex)}`;
     } finally {
       learner.close();
     }

@@ -167,6 +167,8 @@ function identityOf({ name, urls, others }: Joiner): Identity {
   const isLocal = models.length > 0 && models.every(({ url }) => isLoopback(hostOf(url)));
   const host = isLocal && !isLoopback(hostname) ? '127.0.0.1' : hostname;
   const port = twin === undefined ? portOf(peerUrl) - 1 : portOf(twin.url);
+  // A member that has not started has no name yet.
+  const nameOf = (member: Member): string => member.name || member.id.toString(16);
   const items = (member: string, list: readonly string[]): string[] =>
     list.map((url) => `${member}=${url}`);
   return {
@@ -174,7 +176,7 @@ function identityOf({ name, urls, others }: Joiner): Identity {
     peerUrls: urls,
     clientUrl: `${scheme}//${host}:${port}`,
     cluster: [
-      ...others.flatMap((each) => items(each.name, each.peerUrls)),
+      ...others.flatMap((each) => items(nameOf(each), each.peerUrls)),
       ...items(name, urls),
     ].sort(),
     state: 'existing',
