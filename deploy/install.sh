@@ -30,11 +30,13 @@ on_the_machine() {
   systemctl reenable --quiet etcd 2> /dev/null
   # The first member of a cluster waits for the others, so the start cannot be awaited.
   systemctl start --no-block etcd
+  waited=0
   for _ in $(seq 120); do
     status=$(systemctl show --value --property=StatusText etcd)
+    case $status in '' | starting:*) ;; *) waited=$((waited + 1)) ;; esac
     case $(systemctl show --value --property=SubState etcd) in
       running) echo "$host: etcd serves" && return ;;
-      start) [ -z "$status" ] || { echo "$host: $status" && return; } ;;
+      start) [ $waited -lt 10 ] || { echo "$host: $status" && return; } ;;
       auto-restart* | failed) break ;;
     esac
     sleep 1
