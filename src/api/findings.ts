@@ -13,7 +13,7 @@ export function findingsMethod(member: AccessSource, findings: Findings): RpcMet
       const report = restricted ? findings.publicReport() : findings.report();
       reply(null, FindingsResponse.encode({ ...report, restricted }));
     };
-    // Operators run `status` right after a renewal.
+    // Operators run `status` right after they renew a certificate, so read the files again first.
     findings.refreshCertificates().then(answer).catch(reply);
   });
 }

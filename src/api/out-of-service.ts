@@ -6,7 +6,7 @@ import type { RpcMethod, StreamCall } from '../transport/index.js';
 import { IGNORING_RECEIVER } from './learner-gate.js';
 import { watched } from './rpc.js';
 
-/** With these, the web UI shows the cluster. */
+/** The methods that a member still answers while it is out of service. The web UI needs them to show the cluster. */
 const OF_HEALTH: readonly string[] = [
   Inspect.methods.findings.path,
   Maintenance.methods.status.path,

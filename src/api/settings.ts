@@ -5,7 +5,10 @@ import { unary } from './rpc.js';
 
 export type ReportedSettings = Init<SettingsResponse>;
 
-/** Only for the role root, who may add members: paths and the backup's URL are not a tenant's business. */
+/**
+ * Only the root role, which may add members, may read the settings: tenants must not see paths or the
+ * backup's URL.
+ */
 export function settingsMethod(settings: ReportedSettings): RpcMethod {
   return unary(Inspect.methods.settings.path, 'admin', (bytes, reply) => {
     SettingsRequest.decode(bytes);

@@ -32,7 +32,8 @@ export function connectionBudget(maxOpenFiles: number): ConnectionBudget {
   if (maxOpenFiles <= RESERVED_FILES) throw tooFew(maxOpenFiles);
   const available = maxOpenFiles - RESERVED_FILES;
   const side = Math.min(MAX_SIDE_CONNECTIONS, Math.ceil(available * SIDE_SHARE));
-  // A follower opens these connections, and a leader accepts them. The reserved files include the fewest.
+  // A follower opens these connections to forward lease requests, and a leader accepts them. `RESERVED_FILES`
+  // already covers their minimum number.
   const forwarding = forwardingConnections(maxOpenFiles) - forwardingConnections(0);
   return {
     // Clients may wait for an event for days, so their connections stay, however silent they are.

@@ -32,9 +32,14 @@ export const MAX_HEAD_BYTES = 256 * 1024;
 const HTTP2_IDLE_TIMEOUT_MS = 60_000;
 export const MAX_PLAIN_HTTP2_STREAMS = 100;
 
-/** Some milliseconds of work. One turn for the requests of thousands of clients would outlast the election timeout. */
+/**
+ * A few milliseconds of work. Handling thousands of clients' requests in one turn would outlast the election timeout.
+ */
 const REQUESTS_PER_TURN = knob('http-servers.REQUESTS_PER_TURN', 32, [1]);
-/** A handler returns before it has read the body, so the queue cannot time it. This is twice what a small read takes. */
+/**
+ * The assumed cost of a request: twice that of a small read. The queue cannot measure it, because a handler returns
+ * before it has read the body.
+ */
 const REQUEST_MS = 0.15;
 
 /** Probes and the like, whose answers come within seconds. */
@@ -56,7 +61,9 @@ export interface HttpService {
 class RequestQueue {
   readonly #turns = new TurnQueue({ clock: systemClock }, REQUESTS_PER_TURN.value, REQUEST_MS);
 
-  /** `handler` is not called for a client that has gone meanwhile: it would never learn of that. */
+  /**
+   * Skips `handler` if the client has disconnected while it waited, because the handler would miss the `close` event.
+   */
   pace(handler: RequestListener): RequestListener {
     return (request, response) => {
       const handle = (): void => {

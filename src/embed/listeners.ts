@@ -55,7 +55,10 @@ export interface GrpcService extends Pick<Answerers, 'hasPendingCalls' | 'certif
 /** How long clients have to close their connections before open streams are cut off. */
 const DRAIN_TIMEOUT_MS = 300;
 
-/** What a member that is out of service still answers. Clients choose a member by `/version`, so that is not among it. */
+/**
+ * The paths that a member still answers while it is out of service. `/version` is left out, because clients use it to
+ * choose a member.
+ */
 const OPERATORS_PATH = /^\/(?:health|livez|readyz|metrics|findings|debug)(?:[/?]|$)/;
 
 const isOfOperator = ({ url = '' }: IncomingMessage): boolean => OPERATORS_PATH.test(url);

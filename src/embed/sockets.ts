@@ -80,7 +80,7 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   }
 }
 
-/** For a member whose data is closed: answers only probes and the web UI meanwhile. Other members find its port closed. */
+/** While the disk is too full to open the data, answers only probes and the web UI. The peer port stays closed. */
 export async function outOfServiceUntilRoom(
   config: Config,
   run: { readonly repairs: Pick<Restarts, 'untilRoom'>; readonly fullDisk: FullDisk },

@@ -47,7 +47,10 @@ export function refuseOtherMethods(
   return true;
 }
 
-/** Answers `/findings`, which asks for no user. `last` is the member list of a member whose data is closed. */
+/**
+ * Answers `/findings`, which needs no authentication. `last` is the last member list of a member that cannot
+ * open its data.
+ */
 export function sendFindings(
   response: ServerResponse,
   report: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,

@@ -199,7 +199,10 @@ export class MemberHttp {
     return (request, response) => this.#answer(routes, request, response);
   }
 
-  /** Position and members are for `status`. The port for metrics often lacks the TLS of the client port. */
+  /**
+   * `kvorum status` needs the position and the members. Only the client port shows them, because the metrics
+   * port often has no TLS.
+   */
   #answerFindings(request: IncomingMessage, response: ServerResponse, isClient: boolean): void {
     if (refuseOtherMethods(request, response)) return;
     const { position, members, ...rest } = this.#findings.publicReport(isClient);

@@ -54,7 +54,9 @@ export interface PeerServices {
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
   room(asksBack: boolean): RoomReport;
-  /** Another member tests its link. Returns whether this one could store entries. */
+  /**
+   * Called when another member tests its link to this one. Returns whether this member could store entries.
+   */
   linkTested(): boolean;
   standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */

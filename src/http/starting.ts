@@ -107,7 +107,7 @@ export function answerWithoutRoom(
 function membersText({ lastMembers = [], initialNames = [] }: ClosedData): string {
   const names = lastMembers.map(({ id, name }) => name || formatId(id));
   if (names.length > 0) return `; the members were ${names.sort().join(', ')}`;
-  // By default, the flag names only this member.
+  // By default, `--initial-cluster` names only this member, which is not worth showing.
   if (initialNames.length < 2) return '';
   return `; --initial-cluster names ${initialNames.toSorted().join(', ')}`;
 }

@@ -97,7 +97,7 @@ export class ObserveCall implements StreamReceiver, WatchSink {
   }
 
   failed(watchId: bigint): void {
-    // A watch that is being replaced is cancelled only after the current step.
+    // Ignore the failure of a watch that is being replaced: it is cancelled only after the current step.
     if (watchId === this.#watchId) this.#replaceWatch(() => this.#findLeader());
   }
 

@@ -3,8 +3,9 @@ import type { MvccStore, Steps } from '../../mvcc/index.js';
 import type { RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.js';
 
 /**
- * A transaction with fewer puts that keep their key's value (`ignore_value`) needs no check: without nesting,
- * they write at most 200 MB together. A lower value changes only the answers to those that exceed the next limit.
+ * A transaction with at most this many puts that keep their key's value (`ignore_value`) needs no check: without
+ * nesting, they write at most 200 MB together. Lowering this knob affects only transactions that exceed
+ * {@link MAX_KEPT_BYTES}.
  */
 const UNCHECKED_KEPT_VALUES = knob('kept-values.UNCHECKED_KEPT_VALUES', 128, [0, 0, 1]);
 /**

@@ -3,8 +3,8 @@ import { FairShare, type FairShareDependencies } from '../../base/fair-share.js'
 import { knob } from '../../base/knob.js';
 
 /**
- * About what a keep-alive costs, with its system calls. So more than 5,000 a second, for many seconds, are a flood.
- * Tests raise it, so that a few are one.
+ * The approximate cost of one keep-alive, system calls included. At this cost, more than 5,000 a second for many
+ * seconds count as a flood. Tests raise it, so that a few keep-alives make a flood.
  */
 const KEEP_ALIVE_MS = knob('keep-alive-flood.KEEP_ALIVE_MS', 0.02, [20, 500]);
 /** Keep-alives are counted so many at a time, so that most of them need not read the clock. */

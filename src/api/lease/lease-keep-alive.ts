@@ -16,7 +16,10 @@ export const MAX_IN_PROGRESS = knob(
   Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 2048),
   [0, 3],
 );
-/** A stream may have so many in progress beyond that limit, so that others cannot stop it. */
+/**
+ * Each stream may have this many renewals in progress beyond {@link MAX_IN_PROGRESS}, so that other streams cannot
+ * starve it.
+ */
 const ALWAYS_IN_PROGRESS = knob('lease-keep-alive.ALWAYS_IN_PROGRESS', 16, [1, 2]);
 /** Limit of a stream's renewals that wait to begin or to be sent. A client that sends more is not reading the responses. */
 export const MAX_QUEUED = 100_000;
@@ -61,7 +64,7 @@ export class KeepAliveCall implements StreamReceiver {
   readonly #queue = new Fifo<bigint>();
   /** Renewals that have begun, and whose responses are not sent. */
   readonly #underWay = new Fifo<Pending>();
-  /** How many of those have not finished. */
+  /** How many renewals in `#underWay` have not finished. */
   #inProgress = 0;
   /** A renewal has failed and will end the stream, so no more begin. */
   #hasFailed = false;

@@ -15,7 +15,7 @@ const MAX_WAITING_BYTES = knob('watch-outbox.MAX_WAITING_BYTES', 256 * 1024, [1,
  * nothing else could run while it is assembled.
  */
 const MAX_BLOCK_BYTES = knob('watch-outbox.MAX_BLOCK_BYTES', 8 * 1024 * 1024, [1, 60, 300]);
-// Events that are too large for a block are written at once, so all that wait must have been sent before them.
+// Events that are too large for a block are written at once. All waiting events must have been sent by then.
 relate(
   'a long response overtakes no waiting events',
   () => MAX_BLOCK_BYTES.value >= MAX_WAITING_BYTES.value,
@@ -110,7 +110,7 @@ class Waiting {
   fragment = false;
   /** Bytes of the events alone. */
   sizeBytes = 0;
-  /** Some of its events were lost, so it must get no later ones. */
+  /** Some of this watcher's events were lost, so it must get no later ones. */
   hasFailed = false;
 
   constructor(id: bigint) {
@@ -127,8 +127,8 @@ function encodeIdField(id: bigint): Buffer {
 }
 
 /**
- * A Map finds a number in 15 ns, this conversion included, and a bigint in 22 ns. That is 4 % of the delivery of an
- * event (`watch-1000` in bench/).
+ * Turns a watch id into a Map key. A lookup takes 15 ns with a number, this conversion included, and 22 ns with a
+ * bigint. The difference is 4 % of the delivery of an event (`watch-1000` in bench/).
  */
 function keyOf(id: bigint): number | bigint {
   const rounded = Number(id);

@@ -26,7 +26,10 @@ import { encodeWatchResponse, type WatchResponseFields } from './watch-responses
 
 /** Fragments may exceed the maximum request size by this much. */
 const FRAGMENT_MARGIN_BYTES = 512 * 1024;
-/** A client that has asked for fragments joins them, so they may be smaller than that. */
+/**
+ * Lets tests make fragments smaller. Any size works, because a client that asks for fragments reassembles
+ * them.
+ */
 const MAX_FRAGMENT_BYTES = knob('watch.MAX_FRAGMENT_BYTES', Number.POSITIVE_INFINITY, [1, 100]);
 /** The id in a progress notification for the whole stream. */
 const ALL_WATCHES = -1n;
@@ -116,7 +119,7 @@ class WatchCall implements StreamReceiver, WatchSink {
   }
 
   #end(error: unknown): void {
-    // A transport may report the end later, and nothing may be written until then.
+    // Stop writing now: the transport may report the end of the call only later.
     this.closed();
     this.#call.end(toStreamError(error));
   }
@@ -228,7 +231,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#respond({ watchId, revision: 0, canceled: true, compactRevision });
   }
 
-  /** Sends the pending events. Returns false if that has failed for this watch, and has ended it. */
+  /** Sends the pending events. Returns false if sending failed for this watch, which has then ended. */
   #survivesDelivery(watchId: bigint): boolean {
     this.#outbox.deliver();
     return this.#sizesBytes.has(watchId);
@@ -253,7 +256,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     try {
       if (!this.#call.write(encodeWatchResponse(this.#headers, response))) this.isFull = true;
     } catch (error) {
-      // Otherwise the client could wait for a watch that has ended.
+      // End the whole stream, or the client could keep waiting for a watch that has ended.
       this.#end(error);
     }
   }
