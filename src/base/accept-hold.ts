@@ -12,7 +12,7 @@ const SHORT_TURN_MS = 0.5;
 
 export interface AcceptHoldDependencies {
   readonly nowMs: () => number;
-  /** Node's own. */
+  /** Node's own `setImmediate`, which no hold delays. */
   readonly setImmediate: (callback: () => void) => void;
 }
 
@@ -64,14 +64,17 @@ export class AcceptHold {
     this.#dependencies.setImmediate(this.#turnEnds);
   }
 
-  /** Call it for each member of the process, whose heartbeat interval may be shorter than the usual one. */
+  /**
+   * Keeps holds within `heartbeatMs`. Call it for each member in the process, since its heartbeat interval may be
+   * shorter than the usual one.
+   */
   keepBelow(heartbeatMs: number): void {
     this.#heartbeatMs = Math.min(this.#heartbeatMs, heartbeatMs);
   }
 
   readonly #turnEnds = (): void => {
     const { nowMs, setImmediate } = this.#dependencies;
-    // The first turn does not count: its work was not held back yet.
+    // Start the time limit only now: the work of the first turn was not held back.
     this.#endMs ??= nowMs() + Math.min(MAX_HOLD_MS.value, this.#heartbeatMs);
     if (this.#hasAccepted && (this.#hasTooFew || nowMs() < this.#endMs)) {
       this.#hasAccepted = false;

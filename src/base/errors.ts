@@ -201,7 +201,9 @@ export function causesOf(error: unknown): NodeJS.ErrnoException[] {
   return causes;
 }
 
-/** Whether it is `EDQUOT`. LevelDB's errors have only the text of glibc, macOS or musl. */
+/**
+ * Whether the error is `EDQUOT`. LevelDB's errors have no code, only the message of glibc, macOS or musl.
+ */
 export const isOverDiskQuota = (error: NodeJS.ErrnoException): boolean =>
   error.errno === QUOTA_ERRNO || /: (?:Dis[ck] q|Q)uota exceeded|EDQUOT: /.test(messageOf(error));
 

@@ -8,7 +8,7 @@ import { invariant } from './invariant.js';
 export interface Knob {
   /** The file and the constant, such as `apply-queue.APPLY_SLICE_MS`. */
   readonly name: string;
-  /** Read it where it is used. A constant that is computed from it would not shrink with it. */
+  /** Read this at each use. A constant that is computed from it would not change when a test changes the knob. */
   readonly value: number;
   readonly production: number;
   /** The values that tests choose from. */
@@ -25,8 +25,8 @@ export interface KnobRelation {
 export const declared = { knobs: [] as Knob[], relations: [] as KnobRelation[] };
 
 /**
- * A class, because its fields begin as undefined. In an object literal, one knob with a fraction makes V8 store all
- * values as floats, and hot paths then divide and index with floats.
+ * This is a class because V8 initializes its fields to undefined. With object literals, one fractional knob makes V8
+ * store all values as floats, and hot paths then divide and index with floats.
  */
 class DeclaredKnob implements Knob {
   readonly name: string;

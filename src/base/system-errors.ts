@@ -25,15 +25,15 @@ const REASONS: Readonly<Record<string, string>> = {
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
 const NO_WORKING_DIRECTORY = 'the working directory has been removed: change to another one';
 
-/** Node.js knows neither a code nor a text for `EDQUOT`. Windows lacks it, and never reports Linux's number. */
+/** The errno of `EDQUOT`, for which Node.js has no code or message. Windows lacks it, and never reports 122. */
 export const QUOTA_ERRNO = -(constants.errno.EDQUOT ?? 122);
 const UNNAMED_QUOTA = `Unknown system error ${QUOTA_ERRNO}: Unknown system error ${QUOTA_ERRNO}`;
 const NAMED_QUOTA = 'EDQUOT: disk quota exceeded';
 
-/** Words `EDQUOT` in a text as Node.js words other errors. */
+/** Replaces Node's placeholder for `EDQUOT` in `text` with a code and message like those of other errors. */
 export const nameQuota = (text: string): string => text.replaceAll(UNNAMED_QUOTA, NAMED_QUOTA);
 
-/** The message of an error, in which `EDQUOT` is named. That of `writeSync` lacks even the number. */
+/** The error's message, with `EDQUOT` spelled out. The message from `writeSync` lacks even the errno. */
 export function messageOf({ errno, message }: NodeJS.ErrnoException): string {
   if (errno !== QUOTA_ERRNO) return nameQuota(message);
   return nameQuota(message).replace('UNKNOWN: unknown error', NAMED_QUOTA);

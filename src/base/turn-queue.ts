@@ -29,9 +29,11 @@ export class TurnQueue {
   #waitsSinceMs = 0;
 
   /**
-   * With `perTurn`, so many short actions share a turn, and more if turns are long: a fixed number would fall behind
-   * whenever the process is busy. They must not throw then. An action whose work goes on after it has returned counts
-   * as at least `minActionMs`. Otherwise that work would pass for other work, and each turn would be longer than the last.
+   * `perTurn` short actions share a turn, and more do if turns are long: a fixed number would fall behind whenever the
+   * process is busy. If `perTurn` is above 1, actions must not throw.
+   *
+   * Each action counts as at least `minActionMs`. Set it if an action's work continues after it returns. Otherwise that
+   * work would count as other work, earn the queue more time, and make each turn longer than the last.
    */
   constructor({ clock, fairShare }: TurnQueueDependencies, perTurn = 1, minActionMs = 0) {
     this.#minActionMs = minActionMs;

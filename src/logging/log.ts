@@ -166,7 +166,7 @@ export function createLogger(config: LoggingConfig, caller: string): DaemonLogge
   const isJournal = config.outputs.includes(JOURNAL) && process.env.JOURNAL_STREAM !== undefined;
   const nowMicroseconds = microsecondClock();
   const write = (line: string): void => {
-    // Callers also log the messages and stacks of errors as they are.
+    // Name `EDQUOT` here, because callers log the messages and stacks of errors unchanged.
     const plain = nameQuota(config.format === 'console' ? toConsoleLine(line) : line);
     const shown = isJournal ? `${journalPriority(line)}${plain}` : plain;
     for (const destination of destinations) destination.write(shown);

@@ -50,7 +50,7 @@ export class RotatingFile {
   readonly #unixMs: () => number;
   readonly #onFailure: (reason: string) => void;
   #sizeBytes: number;
-  /** Set while the file is being renamed, which takes as long as its disk hangs. */
+  /** Set while the file is being renamed. That can take long if the disk hangs. */
   #rotation: Promise<void> | undefined;
   /** The lines that wait for the rotation. */
   #held: string[] = [];
@@ -116,7 +116,8 @@ export class RotatingFile {
     this.#held = [];
     this.#heldBytes = 0;
     this.#rotation = undefined;
-    // After a failure, this line would otherwise begin the next attempt.
+    // Bypass the size check for the first line. After a failed rotation, it could start the next attempt at
+    // once.
     if (first !== undefined) this.#pass(first, Buffer.byteLength(first));
     for (const line of others) this.write(line);
   }
