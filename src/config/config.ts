@@ -207,8 +207,8 @@ export interface Config {
 
 /** A member's settings as variables. */
 export interface MemberVariables {
-  /** What differs from the defaults, and fits another member too. It has no secret. */
+  /** The settings that differ from the defaults and also suit another member. Never includes secrets. */
   readonly shared: Readonly<Record<string, string>>;
-  /** The names of the others that are set: secrets, and what fits only this member. */
+  /** The names of all other variables that are set: secrets, and settings that suit only this member. */
   readonly withheld: readonly string[];
 }

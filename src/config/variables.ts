@@ -4,7 +4,7 @@ import type { MemberVariables } from './config.js';
 import { type Environment, variableName } from './environment.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues } from './flags.js';
 
-/** How this member came into its cluster. A new member needs none of it. */
+/** Flags that say how this member came into its cluster. A new member needs none of them. */
 const OF_THE_START =
   /^(?:initial-(?:cluster$|cluster-state|restore|root)|discovery|new-addresses|force-new|config-file)/;
 
@@ -23,7 +23,8 @@ const OWN: ReadonlySet<FlagName> = new Set<FlagName>([
   'leader-priority',
   'learner-reads',
   'distributed-tracing-instance-id',
-  // It numbers the members of the first --initial-cluster, which a new member does not get.
+  // This flag numbers the members of the original --initial-cluster, which a new member does not
+  // get.
   'cluster-size',
   'unsafe-no-fsync',
 ]);
@@ -38,7 +39,7 @@ export function memberVariables(values: FlagValues, environment: Environment): M
   const shared: Record<string, string> = {};
   const withheld: string[] = [];
   const add = (variable: string, text: string, isShared: boolean): void => {
-    // An empty variable counts as not set.
+    // An empty value cannot be passed on, because an empty variable counts as not set.
     if (isShared && text !== '' && !MAY_HAVE_PASSWORD.test(text)) shared[variable] = text;
     else withheld.push(variable);
   };
@@ -59,7 +60,8 @@ export function memberVariables(values: FlagValues, environment: Environment): M
 function textOf(name: FlagName, value: FlagValues[FlagName]): string {
   if (typeof value === 'number') {
     if (FLAG_TABLE[name].kind === 'duration') return formatDuration(value);
-    // The largest integers of Go are rounded up to numbers that no flag takes.
+    // Go's largest integers are rounded up as JavaScript numbers, and the flag would reject the
+    // result.
     return String(Math.min(value, Number.MAX_SAFE_INTEGER));
   }
   if (typeof value !== 'object') return String(value);

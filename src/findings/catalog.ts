@@ -6,7 +6,7 @@
  */
 export type Severity = 'notice' | 'warning' | 'critical';
 
-/** Why a member is out of service, and what to do. The texts must fit at that member and at the others. */
+/** Why a member is out of service, and what to do. Both that member and the others show these texts. */
 export const SERVICE_CAUSES = {
   full: {
     trouble: 'its disk is full',
@@ -292,8 +292,8 @@ export function withUsableAdvice(findings: readonly Finding[]): Finding[] {
 }
 
 /**
- * One member's findings, with the advice for the members that are out of service. `own` is this member's cause, and
- * `absent` has that of each other member that it misses. An empty cause means none.
+ * Adds advice about out-of-service members to one member's findings. `own` is this member's cause, and `absent` has
+ * the cause of each other member that is down. An empty string means that no cause is known.
  */
 export function withCauses(
   findings: readonly Finding[],
@@ -322,7 +322,10 @@ export function withCauses(
   });
 }
 
-/** Whether this report is from a member whose disk is too full to open its data. One with open data has a position. */
+/**
+ * Whether the report is from a member whose disk is too full to open its data. Only a member with open data reports a
+ * position.
+ */
 export const hasClosedData = (report: {
   readonly findings: readonly Finding[];
   readonly position?: unknown;

@@ -3,7 +3,7 @@ import type { ClusterQueries, PeerStatistics } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
 import { type Found, hasClosedData } from './catalog.js';
 
-/** Several times the list of all findings. */
+/** Several times the size of a report with all findings. */
 const MAX_ANSWER_BYTES = 65_536;
 
 interface Server {

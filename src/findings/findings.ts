@@ -201,18 +201,18 @@ export class Findings {
   /**
    * The report for unauthenticated callers. It omits details and names, so it reveals no more than
    * the metrics. Nobody can log in while the member starts, so the client port then also shows what
-   * the member waits for. Out of service it refuses gRPC, so the client port then shows the members,
-   * and without authentication the details.
+   * the member waits for. A member that is out of service refuses gRPC, so its client port then
+   * shows the members, and also the details if authentication is off.
    */
   publicReport(isClientPort = false): Report {
     const { findings, notices, members, position, ...rest } = this.report();
     const { server } = this.#dependencies;
     const isStarting = isClientPort && !this.#isReady;
     const isOut = isClientPort && server.isOutOfService;
-    // A member that has not been ready may lack the entry that enables authentication.
+    // A member that has never been ready may not have applied the entry that enables authentication.
     const isOpen = (name: string): boolean =>
       isOut && !server.auth.isEnabled && (this.#isReady || name.startsWith('disk_'));
-    // `/readyz` shows the cause too.
+    // The detail of `out_of_service` is no secret, because `/readyz` shows it too.
     const isPublic = (name: string): boolean =>
       name === 'out_of_service' || (isStarting && OF_THE_START.has(name)) || isOpen(name);
     const withoutUrls = (member: ListedMember): ListedMember =>

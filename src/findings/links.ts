@@ -2,7 +2,10 @@ import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found } from './catalog.js';
 import { nameOf, reachedBy } from './quorum.js';
 
-/** Finds links that are broken although both of their members run. A member that stops looks so for a moment, so it takes two samples. */
+/**
+ * Finds links that are broken although both of their members run. The link to a stopping member also looks broken for a
+ * moment, so a link is reported only after two samples in a row.
+ */
 export class Links {
   found: Found = {};
   readonly #server: GuardedServer;

@@ -1,4 +1,4 @@
-/** The commands that use new certificates and settings. */
+/** Tells the operator which commands to run with the new certificates and settings. */
 import { join, resolve } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
 import { filesOf } from './files.js';
@@ -47,7 +47,10 @@ export function instructions(
   ];
 }
 
-/** The member that gets these paths may run on Linux. */
+/**
+ * A shell line with forward slashes: the paths may be made on Windows for a member that runs on
+ * Linux.
+ */
 const portableLine = (...words: readonly string[]): string => shellLine(...words.map(withSlashes));
 
 const forRenewed = (certFile: string): string =>

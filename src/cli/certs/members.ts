@@ -18,7 +18,7 @@ import type { FileWrite } from './writes.js';
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
-/** Between the ports of members that share an address. */
+/** The distance between the ports of members that share an address. */
 const PORT_STEP = 10;
 
 /** Where a member is reached. Its client port is the one below its peer port. */
@@ -43,7 +43,7 @@ export const hasOwnMachine = (place: Place, all: readonly Place[]): boolean =>
 export interface Before {
   /** The members that had a certificate. Whether they have ever run is not known here. */
   readonly earlier: readonly string[];
-  /** Those whose certificate has been replaced. */
+  /** The members whose certificate this run has replaced. */
   readonly renewed: readonly string[];
 }
 
@@ -52,11 +52,18 @@ export interface Members {
   readonly initial: readonly Place[];
   readonly joining: readonly Place[];
   readonly renewed: readonly Place[];
-  /** The other reading of the command line, if it names all members that have a certificate. */
+  /**
+   * Set if the command line names all members that have a certificate, so that it may mean a new cluster or an
+   * existing one. The value is the meaning that was not chosen.
+   */
   readonly doubt: 'may-have-run' | 'may-be-new' | undefined;
 }
 
-/** A cluster is created only if no member is added or changed: a second one would split the data. */
+/**
+ * Decides which members create a cluster, join one, or only get a new certificate. If the directory has
+ * members already, a cluster is created only if none is added or changed: a second cluster would split the
+ * data.
+ */
 export function sortMembers(
   directory: string,
   holders: readonly Holder[],
@@ -88,7 +95,7 @@ const JOINS = 'ETCD_INITIAL_CLUSTER_STATE=existing';
 /** Whether members at these hosts need different ports. */
 function shareSockets(one: string, other: string): boolean {
   if (one === other) return true;
-  // Only members on the same machine can dial one on loopback.
+  // If either host is loopback, both members run on one machine, or they could not dial each other.
   if (!isLoopback(one) && !isLoopback(other)) return false;
   const loopbackOf = (host: string): string[] => {
     if (host === 'localhost') return ['127.0.0.1', '::1'];
@@ -102,7 +109,7 @@ function placesOf(holders: readonly Holder[]): Place[] {
   for (const { name, hosts, port = PEER_PORT } of holders) {
     const [host] = hosts;
     if (host === undefined) continue;
-    // A pasted URL may also be one for clients: 2379, 12379, 22379.
+    // The operator may have pasted a client URL (port 2379, 12379, 22379). The peer port is then the next one.
     let peerPort = port % 10_000 === CLIENT_PORT ? port + 1 : port;
     const isTaken = (other: Place): boolean =>
       shareSockets(other.host, host) && Math.abs(other.peerPort - peerPort) < 2;
@@ -120,7 +127,7 @@ export interface SettingsPlan {
   readonly warnings: string[];
 }
 
-/** Plans the files of a new cluster's members. One that was edited stays as it is. */
+/** Plans the settings files of a new cluster's members. A file that was edited stays as it is. */
 export function planSettings(directory: string, initial: readonly Place[]): SettingsPlan {
   const plan: SettingsPlan = { writes: [], outcomes: [], warnings: [] };
   const cluster = initial.map((place) => `${place.name}=${peerUrlOf(place)}`);

@@ -2,7 +2,8 @@ import { lstatSync } from 'node:fs';
 import { hasCode } from '../../storage/disk.js';
 
 /**
- * A link counts even if its target is missing, as on a stick that is not mounted.
+ * Whether `path` exists. A symbolic link counts even if its target is missing, as on a USB stick
+ * that is not mounted.
  * @throws the system's error if that cannot be known, as in a directory of another user
  */
 export function isPresent(path: string): boolean {

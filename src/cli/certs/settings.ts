@@ -13,7 +13,7 @@ export type Variables = Readonly<Record<string, string>>;
 
 export const SETTINGS_FILE = 'etcd.env';
 
-/** What the members of `certs create` have in common. */
+/** The settings that all members from `certs create` share. */
 export const FIRST_SETTINGS: Variables = {
   ETCD_CLIENT_CERT_AUTH: 'true',
   ETCD_PEER_CLIENT_CERT_AUTH: 'true',
@@ -25,7 +25,7 @@ export interface Identity {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrl: string;
-  /** Items of `--initial-cluster`, its own too. */
+  /** The items of `--initial-cluster`, including this member's. */
   readonly cluster: readonly string[];
   readonly state: 'new' | 'existing';
 }
@@ -87,7 +87,7 @@ export const tlsVariables = (prefix: string, directory: string): Variables => ({
   [`${prefix}TRUSTED_CA_FILE`]: `${directory}/ca.crt`,
 });
 
-/** Quotes only where needed: `docker --env-file` would keep them. */
+/** Quotes the value only where needed, because `docker --env-file` keeps quotes as part of the value. */
 export const lineOf = (variable: string, value: string): string =>
   /^[\w@%+=:,./[\]-]*$/.test(value)
     ? `${variable}=${value}`
@@ -108,7 +108,7 @@ export function settingsText(variables: Variables, notes: readonly string[] = []
 /** A file of settings that is there already. */
 export interface OldSettings {
   readonly lines: readonly string[];
-  /** Also true for whatever kvorum has not written. */
+  /** Also true for a file that kvorum did not write. */
   readonly isEdited: boolean;
 }
 

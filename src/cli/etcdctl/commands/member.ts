@@ -51,8 +51,9 @@ function newMemberName(invocation: Invocation): string {
 }
 
 /**
- * The members beside a new one at `urls`. That may be added already, by a run without `--settings-file`.
- * @throws CommandError if a member has started there
+ * All members except the new one at `urls`, which an earlier run without `--settings-file` may have
+ * added already.
+ * @throws CommandError if a member has started at those URLs
  */
 async function otherMembers(
   { commandTimeoutMs }: Session,

@@ -26,20 +26,26 @@ import type { Session } from '../session.js';
 export interface Joiner {
   readonly name: string;
   readonly urls: readonly string[];
-  /** The members that it will find in the cluster. */
+  /** The other members of the cluster that it joins. */
   readonly others: readonly Member[];
 }
 
-/** root will run this file in a shell, so a server's answer may set nothing else. */
+/**
+ * The variables that a server's answer may set. No others are allowed, because root will source the
+ * file in a shell.
+ */
 const VARIABLE = /^(?:ETCD|AWS)_[A-Z\d_]+$/;
-/** With these, two members on one machine would write to the same file. */
+/** Not copied to a member on the same machine, because both would write to the same file. */
 const OUTPUTS = ['ETCD_AUDIT_LOG', 'ETCD_LOG_OUTPUTS'];
-/** A second certificate for dialing, which one from `certs create` does not need. */
+/**
+ * The variables of a separate client certificate. A certificate from `certs create` also works for
+ * dialing.
+ */
 const FOR_DIALING = /^ETCD_(?:PEER_)?CLIENT_(?:CERT|KEY)_FILE$/;
 
 /**
- * Writes the file, and says what the new machine needs besides. This comes before the cluster is
- * changed, so that no member is added without its file.
+ * Writes the file, and prints what else the new machine needs. Call it before changing the cluster,
+ * so that no member is added without its file.
  * @throws CommandError
  */
 export async function writeSettingsFile(
@@ -73,7 +79,7 @@ function checkJoiner({ name, urls, others }: Joiner): void {
   if (name === '' || unfit !== undefined) {
     throw refusal(`--initial-cluster cannot list the name "${escapeInvisible(unfit ?? '')}"`);
   }
-  // Its settings would list the two as one member.
+  // `--initial-cluster` would list two members of the same name as one.
   if (others.some((other) => other.name === name)) {
     throw refusal(`a member is named ${name}: choose another name, or use "member replace"`);
   }
@@ -146,13 +152,18 @@ function settingsOf(
 const hostOf = (url: string): string => (URL.canParse(url) ? new URL(url).hostname : '');
 const portOf = (url: string): number => Number(/:(\d+)$/.exec(url)?.[1]);
 
-/** The files and directories that a member reads, or does not create. */
+/**
+ * The files and directories that a variable names, and that must exist before the member starts.
+ */
 function pathsIn({ name, value }: { name: string; value: string }): string[] {
   if (/_(?:FILE|BUNDLE)$/.test(name)) return [value];
   return [...value.matchAll(/(?:^file:\/\/|-key=)([^,]+)/g)].map(([, path = '']) => path);
 }
 
-/** Clients reach it as they reach a member with the same peer port, or else on the port below. */
+/**
+ * The joiner's URLs and initial cluster. Its client port is that of an existing member with the
+ * same peer port, or else its peer port minus one.
+ */
 function identityOf({ name, urls, others }: Joiner): Identity {
   const [peerUrl = ''] = urls;
   const { protocol, hostname } = new URL(peerUrl);

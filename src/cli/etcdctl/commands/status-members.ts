@@ -57,7 +57,10 @@ export function matchMembers(
   });
 }
 
-/** Only the client port of a member with closed data shows that it is out of service, and the others may not reach that port. */
+/**
+ * Marks each member whose disk is too full to open its data as out of service in the other members' reports. Only that
+ * member's client port shows this state, and the others may not reach that port.
+ */
 export function withClosedMembers(
   reports: readonly EndpointReport[],
   members: readonly NamedMember[],

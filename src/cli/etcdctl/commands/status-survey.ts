@@ -30,7 +30,9 @@ import { rivalsOf, sidesOf } from './status-sides.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
-/** A member that serves has usually answered by then, and is spared the question whether it is out of service. */
+/**
+ * The delay before asking a member whether it is out of service. A member that serves has usually answered by then.
+ */
 const SERVICE_CHECK_MS = 250;
 const NEVER = new Promise<never>(() => {});
 /** The findings of a member that answers only probes. */
@@ -41,7 +43,7 @@ type Told = Pick<
   EndpointReport,
   'verdict' | 'findings' | 'notices' | 'restricted' | 'position' | 'members'
 > & {
-  /** From a member whose data is closed. The cluster may have changed since. */
+  /** The last member list of a member that cannot open its data. The cluster may have changed since. */
   readonly lastMembers?: readonly NamedMember[] | undefined;
 };
 
@@ -121,8 +123,8 @@ export class Survey {
   }
 
   /**
-   * Resolves only if the member is out of service. It resets gRPC connections, so calls would try again until their
-   * deadline.
+   * Resolves only if the member is out of service. Such a member resets gRPC connections, so gRPC calls would retry
+   * until their deadline.
    */
   async #ifOutOfService(endpoint: string): Promise<Told> {
     await delay(SERVICE_CHECK_MS, undefined, { ref: false });
@@ -255,7 +257,7 @@ export class Survey {
 const listFailure = (reason: string): CommandError =>
   new CommandError(EXIT.error, `${LIST_PROBLEM}: ${reason}`);
 
-/** The members that endpoints list which are all out of service. */
+/** The member list when all endpoints are out of service, taken from their findings. */
 function listOfAbsent(answers: readonly Told[]): MemberList {
   const lists: (readonly NamedMember[])[] = [
     ...answers.map(({ position }) => position?.members ?? []),
