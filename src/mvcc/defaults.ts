@@ -5,8 +5,8 @@ import type { MvccOptions } from './types.js';
 const CHECKPOINT_DUE_BYTES = knob('defaults.CHECKPOINT_DUE_BYTES', 64 << 20, [1000, 20_000]);
 const TOLERATED_DEAD_BYTES = knob('defaults.TOLERATED_DEAD_BYTES', 4 << 20, [1, 10_000]);
 /**
- * A few milliseconds. With this value, p99.9 of the event loop's delay was 13.7 ms while clients read lists
- * of 100 MB; with 8192 it was 14.9 ms.
+ * The work in one slice of a long read: a few milliseconds. With this value, p99.9 of the event loop's delay was
+ * 13.7 ms while clients read lists of 100 MB; with 8192 it was 14.9 ms.
  */
 const SLICE_WORK = knob('defaults.SLICE_WORK', 4096, [1, 2, 16]);
 const WATCH_BATCH_REVISIONS = knob('defaults.WATCH_BATCH_REVISIONS', 1000, [1, 3]);

@@ -413,7 +413,10 @@ export interface WatchStream {
   create(request: WatchRequest): WatchCreated;
   /** Removes a watcher. Returns false if the id does not exist; then no response is sent. */
   cancel(watchId: bigint): boolean;
-  /** Calls `progress(-1n, current)` as soon as no watcher lags behind, unless one has ended or starts later. */
+  /**
+   * Calls `progress(-1n, current)` as soon as no watcher lags behind. There is no call if a watcher has ended, or
+   * starts at a future revision.
+   */
   requestProgress(): void;
   /** The sink can accept events again. */
   resume(): void;

@@ -19,11 +19,12 @@ import { type SweepOwner, sweepRecords } from './sweep.js';
 import { SweepPacer } from './sweep-pacer.js';
 
 /**
- * Behind a slow disk, the rest of the store's buffer is kept for the writes of clients. If these use more than this share
- * themselves, removals may add as much after each flush. One slice for each flush was 1,000 records a second.
+ * Removals wait for a flush when the store's write buffer is fuller than this, so that a slow disk leaves the rest to
+ * clients. After each flush, removals may add this share again, however much clients have written. Waiting after every
+ * slice removed only 1,000 records a second.
  */
 const BUFFER_SHARE = 1 / 4;
-/** A slice takes about a millisecond, and those without a pause between them share a turn. */
+/** Slices with no pause between them share one turn of the event loop, and each takes about a millisecond. */
 const MAX_SKIPPED_PAUSES = 7;
 
 export interface CompactorOptions {
@@ -92,7 +93,7 @@ export class Compactor {
   private hasLeftovers = false;
   /** The share of the store's buffer that removals may still take before they wait for a flush. */
   private allowedShare = 0;
-  /** How much longer than intended the last pause took, less the pauses that were skipped for that. */
+  /** How much longer than intended the last pause took, minus the pauses that were skipped to make up for it. */
   private overdueMs = 0;
   /** Step 2 is under way. */
   isTrimming = false;
@@ -359,7 +360,10 @@ export class Compactor {
     this.checkStopped();
   }
 
-  /** On a busy member a pause ends late, and then counts for the next ones. Otherwise each long turn would get one slice. */
+  /**
+   * On a busy member a pause ends late, and the excess counts toward the next pauses. Otherwise the compaction would
+   * get only one slice in each long turn.
+   */
   private async pause(pauseMs: number): Promise<void> {
     if (this.overdueMs >= pauseMs) {
       this.overdueMs -= pauseMs;

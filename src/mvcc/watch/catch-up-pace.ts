@@ -7,7 +7,7 @@ const PART_WHILE_GIVING_WAY = 1 / 8;
 /** Watchers should advance this many times as fast as the store; otherwise they might never catch up. */
 const MIN_SPEED_RATIO = 4;
 
-/** Where `CatchUp` stands. */
+/** The progress of `CatchUp`. */
 export interface PassProgress {
   /** The number of revisions that all passes have read. */
   readonly readRevisions: number;
@@ -15,10 +15,13 @@ export interface PassProgress {
   readonly watchers: number;
 }
 
-/** What the pace knows and notes of a watcher. */
+/** The fields of a watcher that `CatchUpPace` reads and writes. */
 export interface PacedWatcher {
   readonly nextRevision: number;
-  /** Its lead over a watcher of minimal speed when it last joined a pass. Only differences have a meaning. */
+  /**
+   * When the watcher last joined a pass, its lead over an imaginary watcher that advances at {@link MIN_SPEED_RATIO}.
+   * Only the difference between two values has a meaning.
+   */
   leadRevisions: number | undefined;
 }
 
@@ -36,7 +39,7 @@ export class CatchUpPace {
   #startMs = 0;
   #readRevisions = 0;
   #revision = 0;
-  /** By how much the watchers have fallen short of {@link MIN_SPEED_RATIO}. */
+  /** By how many revisions the watchers have fallen short of {@link MIN_SPEED_RATIO}. */
   #owedRevisions = 0;
   #isGivingWay = false;
 

@@ -51,8 +51,8 @@ interface Middle {
  *    is sent and nobody joins.
  * 3. When the pass reaches the newest revision, its watchers are synced in the same step.
  *
- * If all watchers have left a pass, the next one goes on with those further ahead, and only then returns to the
- * oldest. So slow streams far behind keep no one waiting.
+ * If all watchers have left a pass, the next pass serves the watchers that are further ahead, and only then does one
+ * return to the oldest. So slow streams that are far behind delay no others.
  *
  * A failed read, or a compaction in the middle of a revision, ends the pass. Its watchers start a
  * new one from where they are.
@@ -70,7 +70,10 @@ export class CatchUp {
   private later = new Set<Watcher>();
   /** Where to continue in a revision with more changes than one turn allows. */
   private middle: Middle | undefined;
-  /** The store's revision when a pass last began with the oldest watcher. Passes return to that one from here. */
+  /**
+   * The store's revision when a pass last began at the oldest watcher. A pass that would begin beyond this revision
+   * begins at the oldest watcher again.
+   */
   private returnRevision = 0;
   private isRunning = false;
   /** Number of failed reads since the cursor last moved. */
@@ -266,7 +269,7 @@ export class CatchUp {
     for (const watcher of [...this.pass.group]) {
       const next = Math.max(watcher.nextRevision, this.pass.cursor);
       if (next >= this.dependencies.space.compactedRevision) continue;
-      // The sink of an earlier one may have cancelled it.
+      // The sink of an earlier watcher may have cancelled this one.
       if (this.pass.group.remove(watcher)) this.endIfCompacted(watcher, next);
     }
     this.pass.cursor = this.dependencies.space.compactedRevision;

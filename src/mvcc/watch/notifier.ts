@@ -13,18 +13,21 @@ import type { WatcherGroup } from './watcher-group.js';
 /** Watchers and changes processed per turn of the event loop: some milliseconds. */
 const WORK_PER_TURN = knob('notifier.WORK_PER_TURN', 2048, [1, 2, 5]);
 /**
- * Each waiting revision brings the work that it could have done at once, up to this many in a turn. So a queue of
- * revisions is sent as fast as they would have been without it.
+ * A turn may do {@link WORK_PER_TURN} for each waiting revision, up to this many revisions. So queued revisions are
+ * sent as fast as if each had been sent at once.
  */
 const MAX_REVISIONS_AT_WORK = knob('notifier.MAX_REVISIONS_AT_WORK', 16, [1, 2]);
 /**
- * With this many changes to be sent, writers wait until all are. Otherwise writers that are faster than the watchers would
- * keep the queue full, and every event would be late.
+ * When this many changes wait to be sent, writers wait until the queue is empty. Otherwise writers that are faster than
+ * the watchers would keep the queue full, and every event would be late.
  */
 const DRAIN_AT_CHANGES = knob('notifier.DRAIN_AT_CHANGES', 256, [1, 4]);
-/** They wait so for some tenths of a second at most. With tens of thousands of watchers of a key, calls would time out. */
+/**
+ * Writers wait for an empty queue for at most this many turns: some tenths of a second. Without this limit, writes
+ * would time out when a key has tens of thousands of watchers.
+ */
 const MAX_DRAIN_TURNS = knob('notifier.MAX_DRAIN_TURNS', 48, [0, 3]);
-/** After that, they wait only while this many changes are to be sent. */
+/** After {@link MAX_DRAIN_TURNS}, writers wait only while this many changes are queued. */
 const MAX_WAITING_CHANGES = knob('notifier.MAX_WAITING_CHANGES', 10_000, [1, 4]);
 
 /**
@@ -85,7 +88,7 @@ export class Notifier {
   #waitingChanges = 0;
   /** For how many turns writers have waited since the queue was last empty. */
   #drainTurns = 0;
-  /** The revision that {@link notify} is sending at once. Sinks can see the hub meanwhile. */
+  /** The revision that {@link notify} is sending synchronously. A sink may call into the hub meanwhile. */
   #immediateRevision: number | undefined;
   #workLeft = 0;
   #gatheredEvents = 0;
@@ -207,7 +210,7 @@ export class Notifier {
     } catch (error) {
       const { logger } = this.#dependencies;
       logger.error('cannot send a change to watchers', { error: errorText(error) });
-      // Otherwise those that were not reached would go on without this revision.
+      // Make the watchers that were not reached catch up, or they would miss this revision.
       yield* this.#leaveBehind(revision, undefined);
     }
   }
@@ -220,7 +223,8 @@ export class Notifier {
     const { synced, fellBehind } = this.#dependencies;
     for (const watcher of synced) {
       if (this.#takeWork()) yield;
-      // It may have been cancelled between two turns, have been created or have caught up since, or start later.
+      // Between two turns, the watcher may have been cancelled, been created, or caught up. It may also start at a
+      // later revision.
       if (watcher.state !== 'synced' || watcher.nextRevision > revision) continue;
       if (span !== undefined && !overlaps(watcher.range, span)) continue;
       watcher.batch.clear();

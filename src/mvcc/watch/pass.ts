@@ -13,7 +13,7 @@ import { WatcherGroup } from './watcher-group.js';
 export const MAX_BATCH_BYTES = knob('pass.MAX_BATCH_BYTES', 1 << 20, [1, 200]);
 const WORK_PER_RECORD = 1;
 const WORK_PER_EVENT = 0.25;
-/** A turn reads about a megabyte from the store, also of records that nobody watches. */
+/** Limits a turn to reading about a megabyte from the store, including records that nobody watches. */
 const WORK_PER_STORED_BYTE = 1 / 256;
 /**
  * Bytes of events collected per turn before they are sent. Twice this value makes 5,000 watchers a sixth
@@ -34,7 +34,10 @@ export const MAX_WATCHER_EVENTS = 2_000_000;
  */
 const MAX_GATHERED_EVENTS = knob('pass.MAX_GATHERED_EVENTS', MAX_WATCHER_EVENTS, [2, 20]);
 const MAX_GATHERED_BYTES = knob('pass.MAX_GATHERED_BYTES', Number.POSITIVE_INFINITY, [50, 1000]);
-/** Limit for several watchers of one stream together. They are sent at once, and wait in memory if the client is slow. */
+/**
+ * Limit of the events collected for several watchers of one stream. They are all sent at once, and wait in memory if
+ * the client is slow.
+ */
 const MAX_STREAM_BYTES = knob('pass.MAX_STREAM_BYTES', 16 << 20, [1, 200]);
 
 relate(
@@ -191,7 +194,7 @@ export class Pass {
       this.#drop(watcher, main);
       return;
     }
-    // So may its own sink.
+    // The watcher's own sink may have cancelled it too.
     if (watcher.state !== 'unsynced') return;
     if (
       batch.events.length >= MAX_WATCHER_EVENTS ||
@@ -216,8 +219,9 @@ export class Pass {
   }
 
   /**
-   * All that is collected for a stream is sent, even if it fills meanwhile: otherwise a large revision would be read
-   * again for every few watchers. So its watchers together may collect only about as much as is read for them.
+   * Whether the watcher's stream has collected too much. Everything collected for a stream is sent, even if the stream
+   * fills meanwhile: otherwise a large revision would be read again for every few watchers. To bound that memory, a
+   * stream's watchers together may collect only about as much as is read for them.
    */
   #overfillsStream({ owner, batch }: Watcher): boolean {
     if (owner.gatheredBytes <= MAX_TURN_BYTES.value || owner.gatheredBytes === batch.sizeBytes)

@@ -13,9 +13,10 @@ const SLOTS = 64 * 256;
 const slotOf = (length: number, lastByte: number): number => (length * 256 + lastByte) % SLOTS;
 
 /**
- * `a` for an API server's watcher of the prefix `a/`: it wants progress notifications, and requires a leader.
- * The npm client etcd3 reads and watches alike, and passes notifications to its program, but requires no leader.
- * `prevKv` is no sign, since kube-apiserver 1.38 can watch without it.
+ * Returns `a` for kube-apiserver's watcher of the prefix `a/`, and undefined for other watchers. kube-apiserver asks
+ * for progress notifications and requires a leader. The npm client etcd3 reads and watches in the same way and passes
+ * notifications to its program, but it requires no leader. `prevKv` does not identify kube-apiserver, since 1.38 can
+ * watch without it.
  */
 function nameOf({ progressNotify, owner, range }: Watcher): string | undefined {
   if (!progressNotify || !owner.sink.requiresLeader || !range.start.endsWith('/')) return undefined;

@@ -14,7 +14,10 @@ const MAX_KEPT_BYTES = knob('stored-changes.MAX_KEPT_BYTES', 4 << 20, [0, 1000])
 const RECORD_OVERHEAD_BYTES = 200;
 /** An open scan keeps LevelDB from deleting files, so one that nobody uses is closed after this time. */
 const MAX_IDLE_MS = knob('stored-changes.MAX_IDLE_MS', 250, [1]);
-/** For the same reason no pass takes over an older one: a slow client could keep it for hours. */
+/**
+ * A pass does not reuse a scan that is older than this. Otherwise a slow client could keep LevelDB from deleting files
+ * for hours.
+ */
 const MAX_AGE_MS = knob('stored-changes.MAX_AGE_MS', 2000, [1, 50]);
 
 type Batch = readonly (readonly [key: Buffer, record: Buffer])[];
@@ -26,15 +29,18 @@ export interface StoredChangesDependencies {
 }
 
 /**
- * The changes that are only in the record store, for watchers that catch up. A stream is full again and again, and each
- * time its watchers leave their pass. Opening a scan takes several turns and reads a megabyte, which is too much for each
- * of these steps, so scans stay open for the next passes. Only one pass may read at a time.
+ * Reads the changes that are only in the record store, for watchers that catch up. A slow client's stream fills
+ * repeatedly, and each time its watchers leave their pass. Opening a scan takes several turns and reads a megabyte,
+ * which is too costly to repeat each time, so scans stay open for later passes. Only one pass may read at a time.
  */
 export class StoredChanges {
   readonly #dependencies: StoredChangesDependencies;
-  /** The one that was used last comes last. */
+  /** The open scans, most recently used last. */
   #scans: OpenScan[] = [];
-  /** When they were opened. A scan from before a compaction may miss a part of the compacted revision. */
+  /**
+   * The compacted revision when the scans were opened. A scan from before a compaction may miss a part of the compacted
+   * revision.
+   */
   #compactedRevision = 0;
 
   constructor(dependencies: StoredChangesDependencies) {
@@ -89,7 +95,7 @@ class OpenScan {
   readonly #openedAtMs: number;
   readonly #kept: { readonly batch: Batch; readonly sizeBytes: number }[] = [];
   #keptBytes = 0;
-  /** From this revision on, all that has been read is kept. */
+  /** All records that were read from this revision on are still in `#kept`. */
   #first: number;
   /** The revision of the last record that has been read. */
   #last: number;
@@ -147,7 +153,7 @@ class OpenScan {
     this.#ahead = undefined;
     const { done, value: batch } = await next;
     if (done === true) return undefined;
-    // Not after the first batch: many watchers need no more, or their clients do not read.
+    // Do not read ahead after the first batch: many watchers need no more, or their clients do not read.
     if (this.#kept.length > 0) {
       this.#ahead = this.#scan.next();
       // A failure is thrown when the batch is needed.

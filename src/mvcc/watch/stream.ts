@@ -10,7 +10,9 @@ const AUTOMATIC_ID = 0n;
 const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
-/** Progress requests of one stream that wait for an answer each. Further ones share the last answer. */
+/**
+ * Up to this many waiting progress requests of a stream get an answer each. Further ones share the last answer.
+ */
 const MAX_PROGRESS_REQUESTS = knob('stream.MAX_PROGRESS_REQUESTS', 64, [1, 2]);
 
 /** The interface of the hub for streams. */
@@ -40,7 +42,7 @@ interface ProgressCheck {
   readonly revision: number;
   /** Watchers that are not checked yet. */
   readonly unseen: Iterator<Watcher>;
-  /** Watchers that are not up to date. Within the turn they stay so, or are cancelled. */
+  /** Watchers that are not up to date. Within one turn they cannot catch up, but they can be cancelled. */
   readonly behind: Watcher[];
 }
 
@@ -126,7 +128,8 @@ export class HubStream implements WatchStream, WatcherOwner {
     if (watcher === undefined) return false;
     this.watchers.delete(watchId);
     this.hub.unregister(watcher);
-    // The requests may have waited for this watcher. The caller responds first.
+    // Progress requests may have waited for this watcher. Answer them after the caller has sent the cancel
+    // response.
     if (this.progressRequests > 0) queueMicrotask(() => this.answerProgressRequests());
     return true;
   }
@@ -147,7 +150,10 @@ export class HubStream implements WatchStream, WatcherOwner {
     }
   }
 
-  /** As in etcd, a stream gets none if it has no watcher, or one that has ended or starts later. */
+  /**
+   * As in etcd, a stream gets no progress notification if it has no watcher, or if one has ended or starts at a
+   * future revision.
+   */
   private sendProgress(): void {
     if (this.watchers.size === 0) return;
     const { revision } = this.hub;

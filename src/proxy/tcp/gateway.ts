@@ -31,7 +31,10 @@ export interface GatewayDependencies {
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 /** A server that does not accept a connection within this time counts as unreachable. */
 const DIAL_TIMEOUT_MS = 5000;
-/** The gateway holds back only its output, and reading from many busy clients can use up the time of a hold. */
+/**
+ * A hold accepts this many waiting connections even if its time is up. The gateway holds back only its output, so
+ * reading from many busy clients can use up that time.
+ */
 const MIN_ACCEPTED_PER_HOLD = 128;
 
 /**
@@ -228,7 +231,10 @@ function join(client: Socket, server: Socket, serverFailed: () => void): void {
   pipeline(server, client, () => {});
 }
 
-/** Collects the output, so that busy clients wait while connections are accepted. `pipeline` limits how much that is. */
+/**
+ * Corks `to` during a hold, so that busy clients wait while connections are accepted. The backpressure of `pipeline`
+ * limits what is buffered.
+ */
 function holdWhileAccepting(from: Socket, to: Socket): void {
   from.on('data', () => {
     if (!acceptHold.isActive || to.writableCorked > 0) return;
@@ -239,7 +245,7 @@ function holdWhileAccepting(from: Socket, to: Socket): void {
 
 function passResetOn(from: Socket, to: Socket, passed?: () => void): void {
   from.once('error', () => {
-    // What was sent before the reset may name its reason.
+    // Flush the corked data first: it may give the reason for the reset.
     to.uncork();
     to.resetAndDestroy();
     passed?.();

@@ -292,7 +292,8 @@ export class Feed implements EventSource, EventKeeper {
     const { header, compactRevision, cancelReason } = response;
     const wantsLogin = LOGIN_REFUSALS.some((text) => cancelReason.includes(text));
     this.#close();
-    // The end of one watch lets its client's next request run, which may remove another one from this set.
+    // Ending a watch lets its client's next request run, and that request may remove another watch from this
+    // set.
     for (const watch of this.watches) {
       this.watches.delete(watch);
       // Often only the feed needed the compacted revisions: it has had no events for a long time, or other

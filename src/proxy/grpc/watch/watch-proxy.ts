@@ -136,7 +136,7 @@ class ClientWatches implements StreamReceiver, ClientStream {
     this.isBlocked = false;
     for (const watch of [...this.#watches.values()]) {
       if (this.isBlocked) return;
-      // It goes to the end of the line. Otherwise a busy watch would take all that the client reads.
+      // Move the watch to the end of the map. Otherwise a busy watch would starve the client's other watches.
       if (this.#watches.delete(watch.id)) this.#watches.set(watch.id, watch);
       watch.source?.catchUp(watch);
     }
