@@ -151,7 +151,10 @@ export class ClusterQueries {
     return text === undefined ? undefined : decodeRoomReport(text);
   }
 
-  /** Resolves if a large message passes to the member and back. A member or proxy that refuses the test proves only the way there. */
+  /**
+   * Resolves if a large message reaches the member and comes back. A refusal (4xx) by the member or a proxy also
+   * resolves, but proves only the outbound direction.
+   */
   async testLink(urls: readonly string[]): Promise<{ canStore: boolean }> {
     const body = linkTestBody();
     const ask = async (url: string): Promise<{ canStore: boolean }> => {

@@ -46,7 +46,7 @@ const POOL = {
   keepAlive: true,
   keepAliveMsecs: PROBE_AFTER_MS,
   timeout: IDLE_TIMEOUT_MS,
-  // Renewals come in bursts, and each burst would open the connections beyond Node's 256 again.
+  // Lease renewals come in bursts. With Node's default of 256 idle connections, each burst would reopen the rest.
   maxFreeSockets: Number.POSITIVE_INFINITY,
 };
 
@@ -72,7 +72,7 @@ export class NodePeerConnector implements PeerConnector {
 
   request(request: ConnectorRequest): ClientRequest {
     const opened = this.#open(request);
-    // What has killed one connection in silence has probably killed the idle ones too, and each would cost a timeout.
+    // If a reused connection has died silently, the idle ones probably have too, and each would cost a timeout.
     return opened.on('error', (error) => {
       if (opened.reusedSocket && error instanceof PeerRequestError) this.#closeIdle();
     });

@@ -15,7 +15,10 @@ const FALLBACK_VERSION = '2.0.0';
 const INCOMPATIBLE_VERSION = 'incompatible version';
 const CLUSTER_ID_MISMATCH = 'cluster ID mismatch';
 
-/** Asks for feedback in a stream. Nobody else gets any, so etcd reads only what it knows. */
+/**
+ * A stream's reader sets this header to ask for feedback. etcd does not, so it gets no message that it
+ * does not know.
+ */
 export const FEEDBACK_HEADER = 'x-kvorum-feedback';
 /** The number by which feedback names a request. */
 export const REQUEST_NUMBER_HEADER = 'x-kvorum-request';

@@ -14,11 +14,14 @@ export function isLinkHeartbeat(message: Message): boolean {
   );
 }
 
-/** What a member says about the opposite direction, in a keep-alive of its message stream. */
+/**
+ * What a member reports about the traffic that it receives. It travels in a keep-alive of the member's
+ * message stream.
+ */
 export interface Feedback {
-  /** The streams that it has lost or could not open, and therefore does not read. */
+  /** The streams that the member has lost or could not open, and therefore does not read. */
   readonly unread: readonly StreamKind[];
-  /** The number of a request that it has answered or given up; 0 for none. */
+  /** The number of a request that the member has answered or given up; 0 for none. */
   readonly endedRequest: number;
 }
 

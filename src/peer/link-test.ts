@@ -3,10 +3,12 @@ import { createHash } from 'node:crypto';
 
 export const LINK_PATH = '/kvorum/link';
 
-/** More than a jumbo frame, and as much as TLS holds back before a receiver sees any progress. */
+/**
+ * Larger than a jumbo frame, and as large as a TLS record, which must arrive whole before the receiver sees any of it.
+ */
 const BODY_BYTES = 16 * 1024;
 
-/** A tunnel cannot compress it. */
+/** The body is pseudo-random, so that a tunnel cannot compress it. */
 export const linkTestBody = (): Buffer =>
   createHash('shake256', { outputLength: BODY_BYTES }).digest();
 

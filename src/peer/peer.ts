@@ -17,9 +17,10 @@ import { StreamWriter } from './stream-writer.js';
 /**
  * All connections to and from one other member.
  *
- * A writer cannot tell a dead stream from a slow one. Its reader can: it hangs up when no byte arrives, and dials again.
- * If neither gets through, the writer learns it from the reader's {@link Feedback}, and messages take another way until the
- * member reads again. For a member that sends no feedback, {@link Prober.isOneWay} decides.
+ * A writer cannot tell a dead stream from a slow one. Its reader can: it hangs up when no byte arrives, and dials
+ * again. If the writer sees neither the hang-up nor the dial, it learns of them from the reader's {@link Feedback}, and
+ * messages bypass the stream until the member reads it again. For a member that sends no feedback,
+ * {@link Prober.isOneWay} decides.
  */
 export class Peer implements StreamListener {
   readonly #id: NodeId;
@@ -32,7 +33,10 @@ export class Peer implements StreamListener {
   readonly #pipeline: Pipeline;
   readonly #snapshots: SnapshotSender;
   readonly #prober: Prober;
-  /** The latest. It counts only while its stream is open, since nothing else would correct it. */
+  /**
+   * The member's latest feedback. It counts only while the stream that carried it is open, since nothing else would
+   * update it.
+   */
   #feedback: Feedback | undefined;
   #address: string | undefined;
 
@@ -68,7 +72,7 @@ export class Peer implements StreamListener {
     return this.#status.lastFailure;
   }
 
-  /** From where the member has last opened a stream. */
+  /** The address from which the member last opened a stream. */
   get address(): string | undefined {
     return this.#address;
   }
@@ -139,7 +143,7 @@ export class Peer implements StreamListener {
     this.#writers.message.flush();
   }
 
-  /** A request has come that is the member's, or may be. */
+  /** Call it when a request arrives that is, or may be, from this member. */
   reachedUs(): void {
     this.#prober.reachedUs();
   }

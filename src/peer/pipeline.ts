@@ -101,7 +101,8 @@ export class Pipeline {
             'Content-Length': String(body.length),
           },
           // On a reused connection, a request may be sent twice, and a proposal would then be applied twice.
-          // And if that connection is dead, the member never sees the request, and sends no feedback.
+          // A large message needs feedback, but if a reused connection is dead, the member never sees the
+          // request, and sends none.
           reuseConnection: message.type !== MessageType.propose && !mayTakeLong,
         },
         {

@@ -10,7 +10,10 @@ import type { Answer, RequestScope } from './request-scope.js';
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
 /** The weight of a new measurement in the smoothed round-trip time. */
 const SMOOTHING = 0.125;
-/** Members of every version probe at the same interval. After so many intervals, one of their probes is missing. */
+/**
+ * Members of every version probe at the same interval. So after this many intervals without a probe, one has been
+ * lost.
+ */
 const MISSING_AFTER_INTERVALS = 1.5;
 
 /** How far another member's clock is ahead of this one's. It was read at some moment of a round trip. */
@@ -50,8 +53,9 @@ export class Prober {
   }
 
   /**
-   * Whether the member answers probes while its own do not arrive. Then it cannot reopen its streams either, and this
-   * member would not learn that it has hung up. A slow link is not one-way: it delays the probes of both.
+   * Whether the other member answers this member's probes, while its own probes do not arrive. It then cannot reopen
+   * its streams either, and this member would not learn that it has hung up. A slow link is not one-way: it delays
+   * probes in both directions.
    */
   get isOneWay(): boolean {
     return this.#isOneWay;

@@ -105,7 +105,10 @@ export class RequestHandler {
     return from === undefined ? undefined : this.#directory.peer(from);
   }
 
-  /** etcd and kvorum up to 0.5.0 do not name themselves in a probe. One from an unknown address may be anybody's. */
+  /**
+   * The members that may have sent a probe. etcd and kvorum up to 0.5.0 do not name themselves in it, so the address
+   * decides. A probe from an unknown address may be from any member.
+   */
   #possibleSenders(probe: IncomingMessage): readonly Peer[] {
     const named = this.#senderOf(probe);
     if (named !== undefined) return [named];
@@ -249,7 +252,7 @@ export class RequestHandler {
 
 /**
  * The whole body of a POST request. A body that is too long is not read to its end, so the sender can still
- * receive the response. `onPart` gets the size of each chunk that leaves the announced length incomplete.
+ * receive the response. `onPart` gets the size of each chunk, except the one that completes `Content-Length`.
  */
 function readPosted(
   request: IncomingMessage,

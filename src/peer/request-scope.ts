@@ -81,7 +81,7 @@ export class RequestScope extends Scope {
   }
 
   #openNumbered(request: ConnectorRequest): ClientRequest {
-    // The time keeps feedback for an earlier process from matching.
+    // Numbers are based on the time, so that feedback meant for an earlier process matches no request.
     const number = Math.max(this.#lastNumber + 1, Math.floor(this.unixMs()));
     this.#lastNumber = number;
     const headers = { ...request.headers, [REQUEST_NUMBER_HEADER]: String(number) };
@@ -90,7 +90,10 @@ export class RequestScope extends Scope {
     return opened.once('close', () => this.#numbered.delete(number));
   }
 
-  /** The member has answered the request with this number, or has hung up. If neither arrives in time, the request fails. */
+  /**
+   * Call it when feedback says that the member has answered request `number` or hung up. If the answer or the hang-up
+   * does not arrive within `withinMs`, the request fails.
+   */
   expectAnswer(number: number, withinMs: number): void {
     const request = this.#numbered.get(number);
     if (request === undefined) return;

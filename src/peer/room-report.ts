@@ -15,7 +15,10 @@ export interface RoomReport {
   readonly isOutOfService: boolean;
   /** It is out of service, but not for lack of room. */
   readonly isSlow: boolean;
-  /** The name of that cause. kvorum 0.5 knows only a slow disk. */
+  /**
+   * The cause for which it is out of service. kvorum 0.5 names none: there, `isSlow` always means a
+   * slow disk.
+   */
   readonly cause?: string | undefined;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;

@@ -62,8 +62,8 @@ export class StreamWriter {
   }
 
   /**
-   * Says whether the member reads this kind of stream. One that it does not read gets only keep-alives. It is not closed,
-   * because the news may be about an earlier stream: each closed one would then bring the news that closes the next.
+   * Sets whether the member reads this kind of stream. An unread stream gets only keep-alives, but stays open: the
+   * feedback may be about an earlier stream, and closing this one would cause new feedback that closes the next.
    */
   setRead(isRead: boolean): void {
     if (this.isAttached && !isRead) {
@@ -201,7 +201,7 @@ export class StreamWriter {
     this.#detach();
     response.destroy();
     this.#status.counters.sentFailures++;
-    // The end of a stream that was out of use says nothing about the member.
+    // The end of a stream that the member did not read does not show that the member is unreachable.
     if (this.#isRead) this.#status.deactivate('write', STREAM_NAMES[this.#kind], reason);
     this.#log('warn', 'lost TCP streaming connection with remote peer', { error: reason });
   }

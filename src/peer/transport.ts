@@ -27,8 +27,9 @@ const MAX_REMOTES = 128;
 /** Statistics about one peer. */
 export interface PeerStatistics extends Readonly<PeerCounters> {
   /**
-   * Since when it has been reachable, on the monotonic clock; undefined if it is not. A member that cannot be dialed is not,
-   * even if Raft works over the connections that it opens: snapshots, queries and lease renewals do not reach it.
+   * Since when the member has been reachable, on the monotonic clock; undefined if it is not. A member that cannot be
+   * dialed counts as unreachable even if Raft works over the connections that it opens, because snapshots, queries and
+   * lease renewals do not reach it.
    */
   readonly activeSinceMs: number | undefined;
   /** Why the last transfer has failed. */
@@ -36,8 +37,8 @@ export interface PeerStatistics extends Readonly<PeerCounters> {
   /** Whether it has connected to this member, and reads from it. */
   readonly isAttached: boolean;
   /**
-   * Bytes that have arrived from it while a Raft message was still incomplete; snapshots do not count. It grows on a slow
-   * link that carries a large message, and not on one that passes only heartbeats.
+   * Bytes that have arrived from the member while a Raft message was still incomplete; snapshots do not count. The
+   * count grows on a slow link that carries a large message, but not on a link that passes only heartbeats.
    */
   readonly partialBytes?: number;
   readonly roundTripMs: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * Fields that etcd neither sets nor reads in these messages, and what they mean between members of kvorum. An empty one always
- * means that its sender does not know it. docs/internals-raft.md explains each.
+ * Fields that etcd neither sets nor reads in these messages, and what they mean between members of kvorum. An empty
+ * field always means that the sender does not know the extension. docs/internals-raft.md explains each.
  *
  * | message | field | meaning | since |
  * |---|---|---|---|
@@ -10,7 +10,7 @@
  * | heartbeat | `logTerm` | The term in which the leader honours stamps | 0.5.0 |
  * | heartbeat | `index` | The leader's commit index, which may be beyond the follower's log | 0.5.0 |
  * | heartbeat response | `commit` | A receipt | 0.5.0 |
- * | heartbeat response | `reject` | Taken: 0.5.0 says with it that it gets no entries | |
+ * | heartbeat response | `reject` | Reserved: 0.5.0 sets it when it gets no entries | |
  * | heartbeat and its response | `entries` | One entry with a report, which Raft does not read | 0.6.0 |
  * | append response of the leader | all | An announcement | 0.4.0 |
  * | second read response | `index` | A lower index for the same read | 0.4.0 |

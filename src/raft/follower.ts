@@ -89,7 +89,10 @@ function forwardProposal(core: RaftCore, message: Message): void {
   forwardToLeader(core, message);
 }
 
-/** Its term can save the leader a round of heartbeats. A member cannot speak for the term of another one. */
+/**
+ * The term to put into a forwarded read request, which can save the leader a round of heartbeats. It is 0 if the
+ * request comes from another member, whose term this one cannot vouch for.
+ */
 function readerTerm(core: RaftCore, request: Message): number {
   return core.options.fewerMessages && request.from === NO_NODE ? core.term : 0;
 }

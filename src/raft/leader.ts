@@ -259,7 +259,9 @@ function transferLeader(core: RaftCore, target: Progress): void {
   } else sendAppend(core, target);
 }
 
-/** Lets the target of the transfer campaign without the end of the log. That is safe, as any election is. */
+/**
+ * Lets the transferee campaign although it lacks the end of the log. That is as safe as any other election.
+ */
 export function forceTransfer(core: RaftCore): void {
   const target = core.tracker.get(core.leadTransferee);
   if (target !== undefined && target.match < core.log.lastIndex()) sendTimeoutNow(core, target);

@@ -296,8 +296,8 @@ export class RawNode {
   }
 
   /**
-   * Asks the leader (this or another member) to transfer its leadership to `transferee`. If this member leads, `isForced` does
-   * not wait until that has the whole log.
+   * Asks the leader (this or another member) to transfer its leadership to `transferee`. If this member leads and
+   * `isForced` is set, it does not wait until the transferee has the whole log.
    */
   transferLeader(transferee: NodeId, isForced = false): void {
     this.#step({ type: MessageType.transferLeader, from: transferee });
@@ -476,14 +476,17 @@ export class RawNode {
     return this.#core.log.applied;
   }
 
-  /** On the leader, the index up to which a member has its log; undefined elsewhere, or if that is no member. */
+  /**
+   * On the leader, the index up to which the member's log matches its own. Undefined on other members, or for an
+   * unknown `id`.
+   */
   matchIndex(id: NodeId): number | undefined {
     return this.isLeader ? this.#core.tracker.get(id)?.match : undefined;
   }
 
   /**
-   * Whether a member receives this leader's new entries as they come. It does not while it needs a snapshot, or while it
-   * is not known what it has.
+   * Whether a member receives this leader's new entries as they come. False while it needs a snapshot or is being
+   * probed.
    */
   isReplicating(id: NodeId): boolean {
     return this.isLeader && this.#core.tracker.get(id)?.state === ProgressState.replicate;
