@@ -1,9 +1,15 @@
 /** Who should lead, as a pure function. docs/internals-raft.md has the rules in words. */
 import { Intake, type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
 
-/** Disks of one kind take turns at being the slowest, so a better one must be this many times as quick. */
+/**
+ * A successor's disk must be this many times as quick as the leader's, because disks of one kind take turns at being
+ * the slowest.
+ */
 const QUICKER_DISK = 4;
-/** A new WAL segment takes about so many writes. If they lasted an election timeout, the successor would hand over again. */
+/**
+ * Starting a WAL segment takes about this many writes. If they lasted an election timeout on the successor, it would
+ * hand over again.
+ */
 const WRITES_PER_SEGMENT = 4;
 
 export interface Situation {
@@ -19,9 +25,11 @@ export interface Situation {
   readonly isLastChance: boolean;
   /** The members with more room than a leader that is short of it. */
   readonly betterOff: readonly bigint[];
-  /** Only disks and links that have passed a test count. Otherwise the answer is the best that can be hoped for. */
+  /**
+   * If set, only disks and links that have passed a test count. Otherwise the choice assumes that untested ones work.
+   */
   readonly isTested: boolean;
-  /** A transfer to this member has just failed, so an equal one comes first. */
+  /** A transfer to this member has just failed, so an equally good member is preferred. */
   readonly failedId: bigint;
 }
 
@@ -40,7 +48,8 @@ export function chooseLeader(situation: Situation): Choice | undefined {
   if (leader === undefined) return undefined;
   const prospects = new Prospects(situation, leader);
   const choices = situation.members.flatMap((member) => {
-    // It may miss the end of the log because of its link, or because the leader's uncommitted entries fill its memory.
+    // The member may lack the end of the log because of its link, or because the leader's uncommitted entries fill its
+    // memory.
     const mayLack = member.intake !== Intake.CURRENT || leader.wal === WalSpeed.TOO_SLOW;
     const isForced = mayLack && !prospects.commits(leader);
     const isElectable = prospects.isElectable(member, isForced);
@@ -67,7 +76,10 @@ class Prospects {
     return member !== this.#leader && !member.isLearner && member.isHeard && member.mayLead;
   }
 
-  /** It needs a quorum's syncs, its own among them. In a forced transfer, voters with a longer log refuse it. */
+  /**
+   * Whether `member` can win an election: a quorum that includes it must be able to sync its votes. In a forced
+   * transfer, voters with a longer log refuse their vote.
+   */
   isElectable(member: MemberHealth, isForced: boolean): boolean {
     const { intake } = member;
     const catchesUp = intake === Intake.LAGGING && this.#situation.mustGo;
@@ -78,7 +90,10 @@ class Prospects {
     return votes(member) && this.#hasQuorum(member, votes);
   }
 
-  /** Whether a quorum would acknowledge its entries. A voter that gets none now would get them from its disk, if that works. */
+  /**
+   * Whether a quorum would acknowledge the entries of `member` as leader. A voter that gets no entries now counts if it
+   * has room and the disk of `member` works, since it would catch up from that disk.
+   */
   commits(member: MemberHealth): boolean {
     const acknowledges = (voter: MemberHealth): boolean => {
       if (voter.intake === Intake.NONE) return voter.room > 0 && !member.diskHangs;
@@ -89,7 +104,10 @@ class Prospects {
     return this.#hasQuorum(member, (voter) => this.#syncs(voter, member) && acknowledges(voter));
   }
 
-  /** Why it is strictly better than the leader. No later reason undoes an earlier one, so the leadership cannot circle. */
+  /**
+   * Why `member` is strictly better than the leader; undefined if it is not. A later reason never overrides an earlier
+   * one, so the leadership cannot move in a circle.
+   */
   advantageOf(member: MemberHealth): Reason | undefined {
     const { mustGo, betterOff, electionTimeoutMs } = this.#situation;
     const leader = this.#leader;
@@ -145,7 +163,10 @@ class Prospects {
     return members.filter((other) => !other.isLearner && this.#areLinked(member, other));
   }
 
-  /** Raft works if one of the two can dial the other. The leader's own links show in what arrives. */
+  /**
+   * Whether Raft works between `a` and `b`, which needs only one of them to dial the other. A link of the leader also
+   * counts as working if entries arrive over it.
+   */
   #areLinked(a: MemberHealth, b: MemberHealth): boolean {
     const { isTested, mustGo } = this.#situation;
     if (a === b) return true;
@@ -157,7 +178,10 @@ class Prospects {
     return a.connected.includes(b.id) || b.connected.includes(a.id);
   }
 
-  /** Only a successor needs proof. If the leader does not hear the voter, the proof is in the successor's test of their link. */
+  /**
+   * Whether `voter` would sync its WAL in time if `member` led. Only a successor needs a test to prove that. If the
+   * leader does not hear the voter, the successor's test of its link to the voter is the proof.
+   */
   #syncs(voter: MemberHealth, member: MemberHealth): boolean {
     const needsProof = this.#situation.isTested && member !== this.#leader;
     if (!voter.isHeard) return !needsProof || member.storing.includes(voter.id);
@@ -169,7 +193,7 @@ const logOf = ({ logTerm, logIndex }: MemberHealth): number[] => [logTerm, logIn
 const stallMsOf = (member: MemberHealth): number =>
   Math.max(member.walStallMs, member.storeStallMs);
 
-/** By the first numbers that differ. */
+/** Compares lexicographically. */
 function compare(a: readonly number[], b: readonly number[]): number {
   return a.map((value, at) => value - (b[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
 }

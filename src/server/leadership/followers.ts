@@ -9,7 +9,7 @@ export interface FollowersDependencies {
   readonly node: Pick<RaftView, 'term' | 'lastIndex' | 'matchIndex'>;
   readonly peers: Pick<PeerLink, 'partialBytesFrom'>;
   readonly links: Pick<LinkTests, 'hasFailed'>;
-  /** What can be assumed of a member that says nothing about itself. */
+  /** The health to assume for a member that sends no report. */
   readonly assume: (member: Member, isHeard: boolean) => MemberHealth;
 }
 
@@ -22,7 +22,10 @@ interface Follower {
   readonly acknowledgement: Wait;
   /** Its link should be tested. */
   isInDoubt: boolean;
-  /** From a test that failed while nothing arrived, until one passes. Small messages may get through in between. */
+  /**
+   * Set when a link test fails while nothing arrives, and cleared when a test passes. Small messages may get
+   * through meanwhile.
+   */
   isLinkBroken: boolean;
   healedCount: number;
 }
@@ -47,12 +50,16 @@ export class Followers {
     follower.unreportedSinceTick = report
       ? Infinity
       : Math.min(follower.unreportedSinceTick, this.#ticks);
-    // Only one response in each tick has a report. If none has, the member runs an older version now.
+    // Only one response in each tick has a report. If none has had one for an election timeout, the member now runs
+    // an older version.
     const isOutdated = this.#ticks - follower.unreportedSinceTick > this.#electionTicks;
     if (report !== undefined || isOutdated) follower.report = report;
   }
 
-  /** A new leader has heard nobody yet, so it doubts nobody. */
+  /**
+   * Whether the link to `id` should be tested. False for half an election timeout, because a new leader has heard
+   * nobody yet.
+   */
   isInDoubt(id: NodeId): boolean {
     return this.#ticks > this.#electionTicks / 2 && this.#followers.get(id)?.isInDoubt === true;
   }
@@ -83,16 +90,17 @@ export class Followers {
       healedCount: 0,
     };
     this.#followers.set(id, follower);
-    // Its responses may wait behind a large proposal.
+    // Bytes of a large message count as a sign of life, because heartbeat responses may wait behind a large
+    // proposal.
     follower.silentTicks = partialBytes === follower.partialBytes ? follower.silentTicks + 1 : 0;
     follower.partialBytes = partialBytes;
     const isHeard = follower.silentTicks <= this.#electionTicks / 2;
     const match = node.matchIndex(id) ?? 0;
     const waitedTicks = follower.acknowledgement.tick(match, node.lastIndex);
-    // An acknowledgement waits for up to two writes.
+    // Allow two election timeouts, because an acknowledgement waits for up to two writes to the WAL.
     const lags = follower.acknowledgement.usualTicks >= 2 * this.#electionTicks;
     const { report } = follower;
-    // A member that sends no reports does not say whether it waits for its link or for its disk. Only a test does.
+    // Without a report, only a link test shows whether the member waits for its link or for its disk.
     const mayBeStarved = report ? report.intake === Intake.NONE : waitedTicks > this.#electionTicks;
     const isMissed = !isHeard || mayBeStarved;
     const isLinkBroken = links.hasFailed(id) && (isMissed || follower.isLinkBroken);

@@ -58,12 +58,13 @@ export interface HealthDependencies {
 }
 
 /**
- * How each member is doing. Health is progress: a heartbeat shows only that small messages pass, so a link works if entries
- * arrive over it, or bytes of a large message, however slowly. A follower that has entries which its disk has not taken blames the disk.
+ * Tracks the health of each member, judged by its progress. A heartbeat shows only that small messages pass. So a link
+ * counts as working only while entries or bytes of a large message arrive over it, however slowly. If a follower has
+ * entries that its disk has not taken, the disk is at fault, not the link.
  *
- * The leader sends what it knows of all members with one heartbeat in each tick, and each follower answers with its own part.
- * So the reports pass wherever heartbeats do, and each member knows how the others are. Times are ticks, because a pause of this process
- * says nothing about the others.
+ * Once in each tick, a heartbeat carries the leader's report on all members, and each follower answers with a report on
+ * itself. So reports pass wherever heartbeats do, and each member knows the health of the others. Times are counted in
+ * ticks, because a pause of this process says nothing about other members.
  */
 export class Health {
   readonly #options: HealthOptions;
@@ -75,12 +76,12 @@ export class Health {
   /** The members whose next heartbeat or response gets a report. */
   #due = new Set<NodeId>();
   #term = 0;
-  /** In this term. */
+  /** For how many ticks this member has followed a leader in this term. */
   #followedTicks = 0;
-  /** The leader's last one in this term. Undefined under an etcd or a kvorum up to 0.5.0. */
+  /** The leader's last report in this term. Undefined if the leader is an etcd or a kvorum up to 0.5.0. */
   #report: HealthReport | undefined;
   #encodedReport: Uint8Array = Buffer.alloc(0);
-  /** For how many more ticks it tests its links and its WAL. */
+  /** For how many more ticks this member tests its links and its WAL. */
   #testingTicks = 0;
   #walTestingTicks = 0;
   #starvedTicks = 0;
@@ -94,12 +95,18 @@ export class Health {
     this.#followers = this.#newFollowers();
   }
 
-  /** Its leader is an etcd or a kvorum up to 0.5.0. A later version sends a report in each tick, so this waits for several. */
+  /**
+   * Whether the leader is an etcd or a kvorum up to 0.5.0. Later versions send a report in each tick, so this is true
+   * after several ticks without one.
+   */
   get lacksReports(): boolean {
     return this.#report === undefined && this.#followedTicks > this.#patienceTicks;
   }
 
-  /** All members, as far as this one knows. Of the others, a leader that sends no reports hears those that `isHeard` says. */
+  /**
+   * The health of all members, as far as this one knows. If the leader sends no reports, `isHeard` says which members
+   * it hears.
+   */
   members(isHeard = (id: NodeId) => this.#isConnected(id)): readonly MemberHealth[] {
     const { cluster, driver } = this.#dependencies;
     if (driver.node.isLeader && this.#report !== undefined) return this.#report.members;
@@ -115,14 +122,14 @@ export class Health {
     });
   }
 
-  /** What the leader has last said about a member, unless that is too long ago. */
+  /** The leader's last report on a member; undefined if the leader has been silent for an election timeout. */
   of(id: NodeId): MemberHealth | undefined {
     return this.#hasLeader ? this.#told(id) : undefined;
   }
 
   /**
-   * The last entry that a quorum has stored without this follower; undefined unless it knows that one serves. A leader that
-   * sends no reports says only what is committed.
+   * The last entry that a quorum has stored without this follower; undefined unless such a quorum is known to serve. If
+   * the leader sends no reports, this is the commit index.
    */
   get servedIndex(): number | undefined {
     if (!this.#hasLeader) return undefined;
@@ -141,7 +148,10 @@ export class Health {
     return !isHeard || isLinkBroken || (this.#isStarved && committedIndex < knownCommitIndex);
   }
 
-  /** The last entry that this member's disk has taken. A store that waits for its next batch is not behind. */
+  /**
+   * The last entry that this member's disk has taken. A store that only waits for its next batch does not count as
+   * behind.
+   */
   get storedIndex(): number {
     const { driver, backend } = this.#dependencies;
     const isWriting = backend.writingSinceMs !== undefined;
@@ -158,7 +168,7 @@ export class Health {
     return this.#followers.healedCount(id);
   }
 
-  /** Makes this member test its WAL and its links for the next moments; a leader asks all others too. */
+  /** Makes this member test its WAL and its links for one election timeout. A leader asks all others to do so too. */
   test(): void {
     this.#testingTicks = this.#options.electionTicks;
     this.#walTestingTicks = Math.max(this.#walTestingTicks, this.#testingTicks);
@@ -195,7 +205,7 @@ export class Health {
     return withReport(message, HealthReport.encode({ members: [this.#own()] }));
   }
 
-  /** Call it with each one that has arrived, before Raft answers it. */
+  /** Call it with each heartbeat and heartbeat response that arrives, before Raft answers it. */
   received(message: Message): void {
     const { type, from, term } = message;
     if (term < this.#dependencies.driver.node.term) return;
@@ -216,7 +226,7 @@ export class Health {
     this.#report = undefined;
     this.#followers = this.#newFollowers();
     this.#due.clear();
-    // A test would delay the vote.
+    // Stop testing in a new term: a test of the WAL would delay the sync of a vote.
     this.#testingTicks = 0;
     this.#walTestingTicks = 0;
   }
@@ -240,7 +250,8 @@ export class Health {
     const others = cluster.members().filter(({ id }) => id !== this.#options.memberId);
     const members = [this.#own(), ...this.#followers.tick(others)];
     for (const member of members) {
-      // A link that cannot be dialed gets no test. It is broken if nothing arrives, although the member runs.
+      // A member that cannot be dialed gets no link test. Its link is broken if no entries arrive although the member
+      // runs.
       const { id, intake, isHeard } = member;
       const runs = isHeard || members.some(({ connected }) => connected.includes(id));
       const isCut = intake === Intake.NONE && !this.#isConnected(id);
@@ -250,12 +261,15 @@ export class Health {
     this.#report = { members, quorumSize, asksForTests: this.#testingTicks > 0 };
     this.#due = new Set(others.map(({ id }) => id));
     if (others.length === 0) return;
-    // Without the lists, a heartbeat of seven members still fits into the smallest packet.
+    // Leave out the lists of peers, so that a heartbeat with seven members still fits into the smallest packet.
     const brief = members.map((member) => ({ ...member, ...NO_LISTS }));
     this.#encodedReport = HealthReport.encode({ ...this.#report, members: brief });
   }
 
-  /** It is starved while it lacks entries, has nothing to write, and nothing of the leader's log arrives. */
+  /**
+   * A follower's tick. It counts as starved while it lacks entries, has nothing to write, and receives nothing of the
+   * leader's log.
+   */
   #follow(): void {
     const { driver, peers } = this.#dependencies;
     const { leader, lastIndex, committedIndex, knownCommitIndex } = driver.node;
@@ -269,11 +283,14 @@ export class Health {
     const waits = (isShorter || committedIndex < knownCommitIndex) && !hasWork;
     this.#starvedTicks = waits && position === this.#position ? this.#starvedTicks + 1 : 0;
     this.#position = position;
-    // It has not failed, but given way to a better member.
+    // A member that gave way to a higher priority has not failed, so `PRIORITY_REST_MS` does not apply.
     if (priority > this.#options.priority) this.#ledMs = -Infinity;
   }
 
-  /** A member that has lost its leader tests its WAL only when it is asked. A full disk keeps its reserve for a vote. */
+  /**
+   * A WAL that was too slow is tested again unasked, but only while there is a leader. A full disk is never tested, so
+   * that its reserve stays free for a vote.
+   */
   #runTests(): void {
     const { cluster, driver, disk, space } = this.#dependencies;
     const { isLeader, leader } = driver.node;
@@ -282,7 +299,8 @@ export class Health {
       disk.testWal();
     const isInDoubt = ({ id }: Member): boolean => {
       if (isLeader) return this.#followers.isInDoubt(id) && this.#isConnected(id);
-      // Entries show whether the leader's link works, but not whether the leader can be dialed.
+      // A follower tests its connected peers, but the leader only if it is not connected. Entries show whether the
+      // leader's link works, but not whether the leader can be dialed.
       return this.#testingTicks > 0 && this.#isConnected(id) !== (id === leader);
     };
     this.#links.run(cluster.members().filter(isInDoubt));
@@ -315,7 +333,7 @@ export class Health {
     };
   }
 
-  /** What can be assumed of a member that says nothing about itself. */
+  /** The health to assume for a member that sends no report. */
   #unreported({ id, isLearner }: Member, isHeard: boolean): MemberHealth {
     const isOut = (other: OtherRoom): boolean => other.id === id && other.isOutOfService === true;
     const mayLead = isHeard && !this.#dependencies.others.all.some(isOut);
@@ -335,12 +353,18 @@ export class Health {
     return this.#starvedTicks > this.#patienceTicks;
   }
 
-  /** So long without progress raises a doubt. Nothing is decided before tests have confirmed it. */
+  /**
+   * After this many ticks without progress, a member counts as starved or behind. A follower also waits this long for
+   * its leader's first report.
+   */
   get #patienceTicks(): number {
     return this.#options.electionTicks / 2;
   }
 
-  /** A learner never campaigns, so it remembers a leader that is gone. */
+  /**
+   * Whether this member leads, or has heard a leader lately. Raft's `leader` would not do: a learner never campaigns,
+   * so it remembers a leader that is gone.
+   */
   get #hasLeader(): boolean {
     const { driver, scope } = this.#dependencies;
     const { electionTicks, tickMs } = this.#options;

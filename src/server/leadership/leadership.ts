@@ -10,9 +10,11 @@ import type { SpaceDecision } from '../space/space-state.js';
 import { type Choice, chooseLeader, type Reason, type Situation } from './choose-leader.js';
 import type { Health } from './health.js';
 
-/** In election timeouts. A transfer that fails blocks writes for one. */
+/**
+ * The pauses between a member's own transfers, in election timeouts. A failed transfer blocks writes for one timeout.
+ */
 const PAUSES = { first: 5, longest: 60 };
-/** How often a member with a priority asks a leader that sends no reports for its own. */
+/** If the leader sends no reports, how often a member with a priority asks for the leader's priority. */
 const PRIORITY_CHECK_MS = 5000;
 
 const BECAUSE: Record<Reason, string> = {
@@ -47,11 +49,12 @@ export interface LeadershipDependencies {
 }
 
 /**
- * Makes every transfer of the leadership. Unless a client names the successor, `chooseLeader` does, in three steps:
+ * Makes every transfer of the leadership. Unless a client names the successor, `chooseLeader` picks it, in three steps:
  *
- * 1. At each tick the leader asks who might be better, going by what is known without any test.
- * 2. While there is such a member, all test their WALs and links, and the leader asks again with the results.
- * 3. It hands over at once for its own disk. Other reasons must last for an election timeout, in which its own tests can refute them.
+ * 1. At each tick, the leader looks for a member that might be better, without any test.
+ * 2. While there is one, all members test their WALs and links, and the leader chooses again with the results.
+ * 3. If its own disk hangs or is short of space, the leader hands over at once. Any other reason must last for an
+ *    election timeout, so that the leader's own tests can refute it.
  */
 export class Leadership {
   readonly #options: LeadershipOptions;
@@ -59,10 +62,10 @@ export class Leadership {
   readonly #electionTimeoutMs: number;
   /** For how long there has been a better member. */
   #betterTicks = 0;
-  /** Transfers for which somebody waits. */
+  /** The number of transfers that are under way. */
   #awaitedCount = 0;
   #failedId = NO_NODE;
-  /** The transfers that this member has begun by itself, each soon after the one before. */
+  /** How many transfers this member has begun by itself in quick succession, and when it may begin the next. */
   #recent = { count: 0, pausedUntilMs: -Infinity };
 
   constructor(options: LeadershipOptions, dependencies: LeadershipDependencies) {
@@ -133,7 +136,10 @@ export class Leadership {
     }
   }
 
-  /** Only the leader can have the others tested. A new one knows nothing about them for two ticks. */
+  /**
+   * Chooses a successor of the leader `id`. Only the leader can ask for tests, so other members choose without them.
+   * The leader gives up only after two ticks, because a new leader knows nothing about the others until then.
+   */
   async #successorOf(id: bigint): Promise<Choice | undefined> {
     const { scope, node, health } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
@@ -166,7 +172,7 @@ export class Leadership {
     if (!(await this.#reachesAll(choice.id)) || !mayClaim()) return;
     const before = this.#recent;
     await this.#handOver(choice);
-    // The pause must not keep it from giving the leadership up again.
+    // A successful claim starts no pause, so that this member can hand the leadership over again at once.
     if (node.isLeader) this.#recent = before;
   }
 
@@ -188,7 +194,7 @@ export class Leadership {
 
   #choose(given: Partial<Situation>): Choice | undefined {
     const { cluster, node, health, room } = this.#dependencies;
-    // The witness would not let the other one lead.
+    // While this member leads alone, the witness would not let the other voter lead.
     if (node.leadsAlone) return undefined;
     return chooseLeader({
       members: health.members(),

@@ -2,7 +2,7 @@ import type { Scope } from '../../base/scope.js';
 import type { Member } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 
-/** A result counts for so many intervals, so that a link that works stays proven while its next test runs. */
+/** A result is valid for this many test intervals, so that a working link stays proven while its next test runs. */
 const VALID_INTERVALS = 2.5;
 
 interface Test {
@@ -12,7 +12,10 @@ interface Test {
   answer: { readonly canStore: boolean } | undefined;
 }
 
-/** Finds out whether large messages pass to other members and back. Followers send each other nothing that would show it. */
+/**
+ * Tests whether large messages pass to other members and back. Raft's traffic does not show that for a link between
+ * followers.
+ */
 export class LinkTests {
   readonly #intervalMs: number;
   readonly #scope: Scope;
@@ -28,7 +31,7 @@ export class LinkTests {
     this.#queries = dependencies.queries;
   }
 
-  /** Begins those tests that are due, and forgets all other members. */
+  /** Starts the tests of `members` that are due, and forgets the results of all other members. */
   run(members: readonly Member[]): void {
     for (const [id, { isRunning }] of this.#tests)
       if (!isRunning && !members.some((member) => member.id === id)) this.#tests.delete(id);
