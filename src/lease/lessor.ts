@@ -33,7 +33,10 @@ export interface LessorDependencies {
 export interface LessorObserver {
   /** The lease's time starts; called again at each checkpoint of the lease. */
   scheduled(lease: Lease): void;
-  /** The last checkpoint is too low. An etcd that has led before may have forwarded it after a renewal. */
+  /**
+   * The lease's last checkpoint records less time than is left. A former etcd leader may have forwarded that
+   * checkpoint after a renewal.
+   */
   understated(lease: Lease): void;
   /** The lease is gone. */
   revoked(id: bigint): void;
@@ -326,9 +329,9 @@ export class Lessor {
   }
 
   /**
-   * Calls `clear`, which resolves when its checkpoint of 0 is applied. No other checkpoint is proposed meanwhile: it
-   * would follow in the log, and take from the next leader the time that a renewal promises.
-   * Later calls share the result of one that is under way.
+   * Calls `clear`, which resolves when the lease's checkpoint of 0 is applied. No other checkpoint of the lease is
+   * proposed meanwhile: it would come later in the log, and the next leader would then expire the lease sooner than
+   * the renewal promised. Concurrent calls share one result.
    */
   clearCheckpoint(id: bigint, clear: () => Promise<void>): Promise<void> {
     const clearing =

@@ -51,7 +51,7 @@ export class AppliedWait {
       index: node.visibleIndex,
       finish: (isApplied) => {
         if (isApplied && readsKeys && backend.isEntryOpen) {
-          // The end of that entry comes here again.
+          // Keep waiting: `applied` calls this again when the open entry has ended.
           waiter.index = backend.consistentIndex;
           return;
         }
@@ -66,7 +66,7 @@ export class AppliedWait {
     reads.wait((error) => waiter.finish(error === null));
   }
 
-  /** Call it after entries were applied, and after each that took several turns. Further calls do no harm. */
+  /** Call it after entries were applied, and after each entry that took several turns. Extra calls do no harm. */
   applied(): void {
     if (this.#waiting.size === 0) return;
     const appliedIndex = this.#dependencies.backend.consistentIndex;

@@ -3,7 +3,7 @@ import type { Caller } from '../../lease/index.js';
 
 /** A queue for each caller. The callers take turns, so that a stream with many leases holds up no others. */
 export class CallerQueues<T> {
-  /** None is empty. */
+  /** A queue is removed as soon as it is empty. */
   readonly #queues = new Map<Caller, Fifo<T>>();
   readonly #turns = new Fifo<Caller>();
 

@@ -15,18 +15,21 @@ const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
 /** The status with which the leader refuses to renew an expired lease that is not revoked yet. etcd never sends it. */
 export const EXPIRED_STATUS = 409;
 
-/** What only the leader can do or say about a lease. */
+/** A request about a lease that only the leader can answer. */
 export interface LeaseQuestion {
   readonly kind: 'renewal' | 'time' | 'timeAndKeys';
   readonly id: bigint;
 }
 
 export interface LeaseAnswer {
-  /** Undefined if the lease does not exist. After a renewal, both its times are the TTL. */
+  /** Undefined if the lease does not exist. After a renewal, the remaining and the granted TTL are equal. */
   readonly lease: LeaseTime | undefined;
 }
 
-/** An answer, or why there is none. After `otherUrl`, the leader has a URL that is still to be tried. */
+/**
+ * The leader's answer, or why there is none. `otherUrl` means that the request failed, but the leader has another URL
+ * to try.
+ */
 export type Outcome = LeaseAnswer | 'expired' | 'askAlone' | 'otherUrl' | 'failed';
 
 export interface LeaderLinkDependencies {
@@ -66,7 +69,7 @@ export class LeaderLink {
     });
   }
 
-  /** Uses etcd's routes. */
+  /** Asks about a single lease, on etcd's routes. */
   async ask(urls: readonly string[], question: LeaseQuestion): Promise<Outcome> {
     const { kind, id } = question;
     const isRenewal = kind === 'renewal';
@@ -77,7 +80,8 @@ export class LeaderLink {
     const path = isRenewal ? '/leases' : '/leases/internal';
     const answer = await this.#post(urls, path, 'application/protobuf', body);
     const outcome = typeof answer === 'string' ? answer : outcomeOf(question, answer);
-    // Then a refusal of batches may have had the same cause. Batches also fail at less cost.
+    // Try batches again: the same fault may have made the leader seem to refuse them, and a failed batch costs less
+    // than many failed requests.
     if (outcome === 'failed') this.#takesBatches = true;
     return outcome;
   }

@@ -49,8 +49,8 @@ export class LeadershipCheck {
   }
 
   /**
-   * Runs `action` if this member is the leader, right after the confirmation: with a short election timeout, that is
-   * too old when the caller comes again.
+   * Runs `action` if this member is the leader, right after that is confirmed. With a short election timeout, the
+   * confirmation would have expired by the caller's next attempt.
    */
   ifConfirmed(action: () => void): void {
     if (this.isConfirmed) action();

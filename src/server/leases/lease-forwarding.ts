@@ -19,8 +19,8 @@ export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 30, 
 const MAX_BATCH = knob('lease-forwarding.MAX_BATCH', 4096, [1, 2]);
 relate('the peer port takes a batch', () => MAX_BATCH.value * BATCH_ITEM_BYTES <= 64 * 1024);
 /**
- * How long renewals are collected, for each batch that is in flight. So about ten connections serve a round trip of
- * 100 ms, and a leader that hangs gets fifty.
+ * Renewals are collected for this long, times the number of batches in flight. So a round trip of 100 ms needs about
+ * ten connections, and a leader that hangs gets fifty.
  */
 const COLLECTING_MS = knob('lease-forwarding.COLLECTING_MS', 2, [0, 20]);
 /** How often failed requests are sent again, and callers are checked for their time limit. */
@@ -43,19 +43,20 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
-/** A question, and all who share its answer. */
+/** A question to the leader, and all callers that share its answer. */
 interface Request extends LeaseQuestion {
   readonly key: bigint | string;
   waiters: Waiter[];
-  /** Which queue it was put in last. */
+  /** Whether the request was last put into `#alone`, rather than `#forBatches`. */
   isAlone: boolean;
 }
 
 /**
  * Sends requests about leases, which only the leader can answer, to its peer port.
  *
- * 1. A request waits until it can be sent, and its repeats join it meanwhile. They never join one that is in flight:
- *    the leader may have renewed the lease before they arrived, and their clients count the TTL from then.
+ * 1. A request waits until it can be sent, and identical requests join it meanwhile. They never join one that is in
+ *    flight: the leader may have renewed the lease before they arrived, but their clients count the TTL from their own
+ *    request.
  * 2. Renewals go in batches, as many at a time as are needed.
  * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
  *    renewals if the leader takes no batches. Their callers take turns.
@@ -65,11 +66,11 @@ export class LeaseForwarding {
   readonly #dependencies: LeaseForwardingDependencies;
   /** Every request that somebody waits for. */
   readonly #requests = new Set<Request>();
-  /** Those in the two queues, by key. */
+  /** The requests in `#forBatches` and `#alone`, by key. */
   readonly #unsent = new Map<Request['key'], Request>();
   readonly #forBatches = new Fifo<Request>();
   readonly #alone = new CallerQueues<Request>();
-  /** Each pauses until this time, or until its lease is gone. */
+  /** Each of these requests is paused until the given time, or until its lease is gone. */
   readonly #paused = new Map<Request, number>();
   readonly #checks: BusyInterval;
   #link: LeaderLink;
@@ -123,7 +124,7 @@ export class LeaseForwarding {
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#batchesInFlight = 0;
     for (const request of this.#takeAll()) this.#enqueue(request);
-    // Raft is still processing its current step.
+    // Send later, because Raft is still processing its current step.
     if (this.#requests.size > 0) scope.setImmediate(() => this.#send());
   }
 
@@ -145,7 +146,8 @@ export class LeaseForwarding {
         this.#merge(request, same);
         return;
       }
-      // The next batch would be told to ask alone again, for as long as repeats keep coming.
+      // Send the merged request alone. In a batch, the leader would answer `askAlone` again, for as long as repeats
+      // keep coming.
       this.#merge(same, request);
     }
     const [first] = request.waiters;
@@ -233,7 +235,8 @@ export class LeaseForwarding {
     leave(outcome !== 'failed' && outcome !== 'otherUrl');
     if (link !== this.#link) return;
     this.#settle(request, outcome);
-    // Without a pause, a leader that refuses connections would be dialed for one request after the other.
+    // After a failure, wait for the next check. Otherwise a leader that refuses connections would be dialed for every
+    // queued request.
     if (outcome !== 'failed') this.#send();
   }
 
@@ -243,7 +246,7 @@ export class LeaseForwarding {
     if (outcome === 'askAlone') this.#enqueue(request, true);
     else if (outcome === 'otherUrl') this.#enqueue(request);
     else if (outcome === 'failed') this.#paused.set(request, scope.nowMs());
-    // The revocation is applied here, too, so there is no need to ask again and again. But it may be applied late.
+    // The pause ends when this member applies the revocation. That may be late, so it also has a time limit.
     else if (outcome === 'expired')
       this.#paused.set(request, scope.nowMs() + EXPIRED_WAIT_MS.value + RETRY_MS.value);
     else {
@@ -280,7 +283,7 @@ export class LeaseForwarding {
     const isOver = ({ caller, deadlineMs }: Waiter): boolean =>
       caller.isGone || deadlineMs <= nowMs;
     const lacksLeader = !this.#dependencies.node.isLeader && this.#leaderUrls === undefined;
-    // Callers share the errors, whose stack traces cost more than a renewal.
+    // Callers share one error of each kind, because a stack trace costs more than a renewal.
     let canceled: Error | undefined;
     let late: Error | undefined;
     let isAwaited = false;

@@ -37,7 +37,7 @@ export class PeerLeaseAnswers {
   async keepAlive(body: Uint8Array): Promise<PeerAnswer> {
     const request = decoded(() => LeaseKeepAliveRequest.decode(body));
     if (request === undefined) return UNREADABLE;
-    // The other member asks again after the revocation. If it waited here, it would hold a connection.
+    // Refuse at once, since a waiting request would hold a connection. The follower asks again after the revocation.
     const primary = this.#primary;
     if (primary.isEnding(request.id)) return EXPIRED;
     const caller = {
@@ -57,7 +57,10 @@ export class PeerLeaseAnswers {
     }
   }
 
-  /** Handles a batch of renewals, as in `renewal-batch.ts`. It waits for nothing that concerns only some of them. */
+  /**
+   * Handles a batch of renewals (`renewal-batch.ts`). It never waits for a single lease, so that one lease cannot
+   * delay the others.
+   */
   async keepAllAlive(body: Uint8Array): Promise<PeerAnswer> {
     const ids = batch.decodeBatch(body);
     if (ids === undefined) return UNREADABLE;

@@ -16,7 +16,7 @@ export class PendingRevocations {
   readonly #dependencies: PendingRevocationsDependencies;
   /** The index of each lease's last revocation, in the order of the log. */
   readonly #revocations = new Map<bigint, number>();
-  /** The same for grants that follow a revocation of their id. */
+  /** The index of each lease's last grant that follows a revocation of the same id. */
   readonly #grants = new Map<bigint, number>();
   /** The first such grant that {@link mayBeReplaced} has found for a lease in this term. */
   #awaitedGrants = new WeakMap<Lease, number>();

@@ -1,6 +1,6 @@
 /**
- * Many renewals in one request to a kvorum leader. The request has a big-endian int64 for each lease, its id. The
- * response has one for each, in the same order: the TTL in seconds, or one of the codes below.
+ * Many renewals in one request to a kvorum leader. The request holds each lease's id as a big-endian int64. The
+ * response holds one int64 for each lease, in the same order: the TTL in seconds, or one of the codes below.
  */
 
 export const BATCH_PATH = '/kvorum/leases';

@@ -2,11 +2,14 @@ import type { Clock } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import { forwardingConnections, maxOpenFiles } from '../../base/process-limits.js';
 
-/** The size of a new window, and its limit if the leader is near. */
+/** The size of a new window. It is also the largest size if the round trip to the leader takes no time. */
 const FIRST_SIZE = knob('request-window.FIRST_SIZE', 128, [1, 2]);
-/** About what one thread can send, at 0.15 ms each. A larger window than this rate needs would only add delay. */
+/**
+ * About how many requests one thread can send in a millisecond. A window larger than this rate needs would only add
+ * delay.
+ */
 const REQUESTS_PER_MS = 6;
-/** A request that takes this long, plus four round trips, waits for something at the leader. */
+/** A request is overdue after this time plus four round trips: it then waits for something at the leader. */
 const OVERDUE_MS = knob('request-window.OVERDUE_MS', 100, [1]);
 /** Each request needs a connection, whether it is overdue or not. */
 const MAX_CONNECTIONS = knob(
@@ -26,7 +29,7 @@ export class RequestWindow {
   #size = FIRST_SIZE.value;
   #inFlight = 0;
   #overdue = 0;
-  /** The shortest so far, because load adds to the others. */
+  /** The shortest round trip so far. Longer ones include waiting under load. */
   #roundTripMs: number | undefined;
 
   /** `widened` is called when a request has become overdue. */
