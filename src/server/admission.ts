@@ -37,7 +37,7 @@ export interface AdmissionDependencies {
     | 'forgetWrites'
     | 'onStale'
   >;
-  /** Puts are refused while there is an explanation. That may change between two measurements. */
+  /** Puts are refused while `explanation` is set. It can change between two measurements of the disks. */
   readonly space: { readonly explanation: string | undefined };
   readonly driver: Pick<RaftDriver, 'propose' | 'stepProposal' | 'process'>;
   readonly node: Pick<RaftView, 'isLeader' | 'term' | 'proposalTerm'>;
@@ -47,18 +47,22 @@ export interface AdmissionDependencies {
 
 interface WaitingWrite extends PendingWrite {
   readonly cost: Cost;
-  /** The stamp of another member's write, which that member repeats in a later term; 0 if it has none. */
+  /**
+   * The term with which another member has stamped its write; 0 if none. That member repeats the write in a later term.
+   */
   readonly onlyInTerm?: number;
-  /** Another member's change of members has a type of its own. */
+  /** Set for a forwarded entry, which may be a membership change. */
   readonly type?: EntryType;
-  /** It is in the log, was passed on, or was given up. */
+  /** The write is in the log, was forwarded to the leader, or was given up. */
   isDone: boolean;
 }
 
 /**
- * The entrance to the log. A write that cannot enter waits here, in the order of its arrival and until the deadline that it
- * got then: for disk space, or if another member has forwarded it, for Raft's consent too. Deletions and compactions, which make
- * room, may pass it. Only this member's own clients can be told of a refusal, so other writes that are given up are counted.
+ * The queue in front of the Raft log. A write waits here while disk space is short. A write that another member has
+ * forwarded also waits while Raft refuses proposals. Waiting writes are tried in order of arrival, each until its
+ * deadline. A write that has room overtakes those that have none, so deletions and compactions can still free space.
+ *
+ * Only this member's own clients can be told of a refusal. A forwarded write that is given up is only counted.
  */
 export class Admission {
   readonly #maxBytes: number;
@@ -73,7 +77,7 @@ export class Admission {
   }
 
   /**
-   * Takes this member's own writes, and returns whether they have entered at once.
+   * Takes this member's own writes. Returns true if Raft has taken them on the fast path, without the queue.
    * @throws ProposalDroppedError
    */
   submit(entries: readonly Uint8Array[], writeAt: (at: number) => PendingWrite): boolean {
@@ -83,7 +87,10 @@ export class Admission {
     return false;
   }
 
-  /** Takes the proposal of another member. A former leader passes on those without a stamp, which nobody else would repeat. */
+  /**
+   * Takes another member's proposal. A former leader forwards unstamped proposals, because their senders do not repeat
+   * them.
+   */
   receive(message: Message): void {
     const { clock, driver, node, metrics } = this.#dependencies;
     const { term: onlyInTerm, entries } = message;
@@ -154,11 +161,12 @@ export class Admission {
     room.onStale();
   }
 
-  /** Proposes those that have room, up to one batch of them, and refuses those that will get none. */
+  /** Proposes the writes that have room, up to one batch, and refuses those that will get none. */
   #admit(writes: readonly WaitingWrite[]): void {
     const { room, space } = this.#dependencies;
     const { explanation } = space;
-    // A part is as large as a message, so that it fits into Raft's limit as soon as a newer proposal does.
+    // Propose in parts of one Raft message each. A larger part could keep exceeding Raft's limit on uncommitted
+    // entries, while newer proposals fit.
     const parts: WaitingWrite[][] = [];
     let admittedBytes = 0;
     let partEndBytes = 0;
@@ -189,7 +197,7 @@ export class Admission {
     return this.#dependencies.node.isLeader ? cost.sizeBytes : 0;
   }
 
-  /** Returns false if Raft may take them later. */
+  /** Returns false if Raft refuses the writes for now, but may take them later. */
   #propose(part: readonly WaitingWrite[]): boolean {
     const { driver, node, metrics } = this.#dependencies;
     const term = node.proposalTerm;
@@ -200,7 +208,7 @@ export class Admission {
       data,
     }));
     try {
-      // It has no sender: the next leader may be the member that it came from, which takes no message from itself.
+      // Leave `from` empty: the next leader may be the original sender, and a member ignores messages from itself.
       driver.stepProposal(createMessage({ type: MessageType.propose, term, entries }));
       driver.process();
     } catch (error) {
@@ -219,12 +227,14 @@ export class Admission {
     const { room, node, alarms } = this.#dependencies;
     const { sizeBytes, work } = write.cost;
     if (work === 'put' && refusesPuts) {
-      // Only the log can answer another member's put: the alarm refuses it there, or the next leader decides.
+      // Another member's put can be refused only through the log. So let it in if the NOSPACE alarm will refuse it
+      // there, or forward it if this member no longer leads.
       const fits = alarms.isRaised(AlarmType.noSpace) && sizeBytes <= room.leftFor('deletion');
       return write.refuse === undefined && (fits || !node.isLeader) ? 'go' : 'full';
     }
     if (work === undefined || !node.isLeader) return 'go';
-    // A put may begin at the border of its room, or small ones would keep a large one out for ever.
+    // While any room for puts is left, a put may exceed that room. Otherwise small puts would keep a large one out for
+    // ever.
     if (work === 'put' && (room.decision.lacksQuorum || room.leftFor('put') <= 0)) return 'wait';
     const floor = work === 'put' ? 'catchUp' : 'deletion';
     if (sizeBytes <= room.leftFor(floor)) return 'go';

@@ -8,7 +8,7 @@ import { type Fitness, LEAVING_MS, type ServiceState } from './service-state.js'
 /** A member leaves so long before its memory would be full, so that the calls under way are still answered. */
 const LOOKAHEAD_MS = 2 * LEAVING_MS;
 const RETURNING_SHARE = 1 / 2;
-/** A tick in which the link works makes up for so many in which it did not. */
+/** Each tick in which the link works takes this many off the count of ticks in which it did not. */
 const RECOVERY_PACE = 4;
 
 export interface BacklogOptions {
@@ -27,12 +27,13 @@ export interface BacklogDependencies {
 }
 
 /**
- * Whether this member can follow the others. Leaving service cuts watches, and clients that know only this member. So it
- * happens only when a quorum has done without it for the time limit of a request, and not for a stall through which an etcd
- * would only be slow.
+ * Decides whether this member can follow the others. Going out of service ends watches, and cuts off clients that know
+ * only this member. So the member leaves only after a quorum has served without it for the time limit of a request, and
+ * not for a stall that would merely slow an etcd down.
  *
- * A member serves from memory what its disk has not taken yet. So a slow disk counts only when that memory will soon be used up
- * at the present pace, or when committed entries cannot be applied while it hangs. Half of the memory must be free for the return.
+ * A member serves from memory the entries that its disk has not taken yet. So a slow disk counts only if that memory
+ * will soon be full at the present pace, or if the disk hangs and committed entries cannot be applied. The member
+ * returns only when half of that memory is free.
  */
 export class Backlog {
   /** Entries are not applied, and the disk hangs. */

@@ -14,7 +14,10 @@ export class MemberMetrics {
   lateHeartbeats = 0;
   /** Proposals that were dropped or whose result is unknown. */
   failedProposals = 0;
-  /** Writes of other members that this one has given up, by reason. Their clients see a timeout, unless they are repeated. */
+  /**
+   * Forwarded writes that this member has dropped, by reason. Their clients see a timeout, unless the sender repeats
+   * the write.
+   */
   readonly droppedProposals = { timeout: 0, new_term: 0, queue_full: 0, invalid: 0 };
   /** Entries that took longer to apply than expected. */
   slowApplies = 0;

@@ -177,7 +177,7 @@ export class PeerLink {
     return (this.#transport.statistics(id)?.partialBytes ?? 0) + (this.#snapshotBytes.get(id) ?? 0);
   }
 
-  /** A snapshot that has arrived, or a piece of one, waits for this member. */
+  /** Whether this member is writing a received snapshot, as opposed to waiting for its next piece. */
   get isStoringSnapshot(): boolean {
     return this.#storingCount > 0;
   }
@@ -217,7 +217,9 @@ export class PeerLink {
     }
   }
 
-  /** Counts the bytes of a snapshot. It is not being stored while this waits for the next piece. */
+  /**
+   * Counts the bytes of a snapshot. {@link isStoringSnapshot} excludes the time in which this waits for the next piece.
+   */
   async *#counted(from: NodeId, database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     this.#storingCount--;
     try {

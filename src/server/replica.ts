@@ -150,7 +150,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const peers = this.#createPeerLink();
     const timeoutMs = requestTimeoutMs(options);
     const timing = { memberId, tickMs, electionTicks, timeoutMs, priority: options.leaderPriority };
-    // Each part declares which of these it needs.
+    // All components get the same `parts`, and each one's type declares which of them it uses.
     const own = { logger: this.#logger, ids, driver, node, room, peers, snapshots };
     const parts = { ...dependencies, ...data, ...state, ...log, ...own };
     const timeouts = new RequestTimeouts({ memberId, electionTimeoutMs }, parts);
@@ -290,7 +290,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     for (const { id, peerUrls } of log.remotes) this.peers.addPeer(id, peerUrls);
     this.#snapshots.start();
     this.#useWitness();
-    // This comes before Raft's tick, whose heartbeats then carry the newest report.
+    // Start this timer before Raft's, so that the heartbeats of each tick carry the newest health report.
     this.#dependencies.scope.setInterval(() => this.#tick(), this.#options.tickMs);
     this.driver.start();
     this.space.start(state.alarms.has({ memberId: log.memberId, type: AlarmType.noSpace }));

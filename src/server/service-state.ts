@@ -8,7 +8,10 @@ export const LEAVING_MS = 1000;
 
 export const OUT_OF_SERVICE = 'this member is out of service, because its disk is full';
 
-/** Why a member cannot follow. Of several, the first is shown: a full disk also keeps a snapshot from arriving. */
+/**
+ * Why a member cannot follow. If several causes hold, the first is shown: a full disk, for example, also keeps a
+ * snapshot from arriving.
+ */
 const CAUSES = {
   full: { reason: OUT_OF_SERVICE, advice: 'free space or enlarge the volume' },
   slow: {
@@ -23,11 +26,14 @@ const CAUSES = {
 export type ServiceCause = keyof typeof CAUSES;
 const IN_ORDER = Object.keys(CAUSES) as ServiceCause[];
 
-/** kvorum 0.5 names none, and a later version may name one that this one does not know. */
+/**
+ * The cause that another member reports. The default is `slow`: kvorum 0.5 names no cause, and a later version may name
+ * an unknown one.
+ */
 export const causeNamed = (name: string | undefined): ServiceCause =>
   IN_ORDER.find((cause) => cause === name) ?? 'slow';
 
-/** A member that is `unwell` neither leaves nor returns. */
+/** An `unwell` member stays as it is: it neither goes out of service nor returns. */
 export type Fitness = 'cannot follow' | 'unwell' | 'follows';
 
 /**
@@ -40,12 +46,12 @@ export class ServiceState {
   readonly #reads: Pick<LinearizableReads, 'wait'>;
   readonly #listeners: ((phase: ServicePhase) => void)[] = [];
   readonly #fitness = new Map<ServiceCause, Fitness>();
-  /** Those for which it has left. */
+  /** The causes for which the member has gone out of service. */
   readonly #causes = new Set<ServiceCause>();
   #phase: ServicePhase = 'serving';
   #leavingMs = 0;
   #noQuorumMs = Infinity;
-  /** The linearizable read that shows that it has caught up. */
+  /** Identifies the pending linearizable read that will show that the member has caught up. */
   #read: object | undefined;
 
   constructor(dependencies: { logger: Logger; reads: Pick<LinearizableReads, 'wait'> }) {
@@ -81,7 +87,7 @@ export class ServiceState {
     this.#listeners.push(listener);
   }
 
-  /** For how long it has known of no quorum that serves without it; infinite while it leads. */
+  /** For how long the member has known of no quorum that serves without it; infinite while it leads. */
   get noQuorumMs(): number {
     return this.#noQuorumMs;
   }

@@ -31,7 +31,7 @@ const MAX_READS_AT_ONCE = knob('answer.MAX_READS_AT_ONCE', 4, [0, 1]);
 
 /** A stream would fetch this much ahead anyway. */
 const MAX_LOADED_BYTES = knob('answer.MAX_LOADED_BYTES', 1 << 20, [0, 0, 100]);
-/** So many records are loaded whatever their size. */
+/** Up to this many records are loaded instead of streamed, whatever their size. */
 const MAX_LOADED_RECORDS = knob('answer.MAX_LOADED_RECORDS', 4, [2]);
 relate('the records of a lock or an election are loaded', () => MAX_LOADED_RECORDS.value >= 2);
 

@@ -146,7 +146,8 @@ export class AppendQueue {
 
   /** Its queue is full, or a snapshot has to be written first. */
   get #isWalBusy(): boolean {
-    // Only the end of an append starts the next. What needs no sync leaves the WAL's queue without a word.
+    // Wait only while an append is being written, because only its end starts the next one. Writes that need no sync
+    // leave the WAL's queue without a callback.
     if (this.#writingCount > 0 && this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES.value) return true;
     return this.#installing !== undefined && this.#loading === undefined;
   }

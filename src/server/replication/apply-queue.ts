@@ -103,7 +103,10 @@ export class ApplyQueue {
     return this.#index;
   }
 
-  /** {@link add} reads it here, so that a test can plant a wrong answer (test/sim/planted/apply.ts). */
+  /**
+   * {@link add} reads the state through this getter, so that a test can plant a wrong answer
+   * (test/sim/planted/apply.ts).
+   */
   get state(): State {
     return this.#state;
   }
@@ -191,12 +194,14 @@ export class ApplyQueue {
       const entry = message.entries[this.#offset];
       if (entry === undefined) {
         this.#finish(message);
-        // A client that puts one large value after the other has a message for each of them.
+        // Check the backend after each message too. A client that puts large values one by one causes a message for
+        // each, and the first entry of a slice never pauses.
         if (!this.#backend.isFull) continue;
         this.#pause();
         return;
       }
-      // The first entry never pauses: a failed backend stays full, and it is the entry that reports the failure.
+      // The first entry of a slice never pauses: a failed backend stays full, and only applying an entry reports the
+      // failure.
       const mustPause = count > 0 && this.#mustPause(count, deadlineMs);
       if (mustPause || this.#awaitsWal(entry)) {
         if (mustPause) this.#pause();

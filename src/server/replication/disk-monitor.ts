@@ -11,7 +11,10 @@ const MIN_STORE_HUNG_MS = 5000;
 /** In election timeouts: for how long a slow write is remembered, and the shortest pause between two tests. */
 const STALL_MEMORY = 10;
 const TEST_PAUSE = 1 / 4;
-/** The pause grows by so many times the length of the last test. Otherwise votes would wait behind tests on a slow disk. */
+/**
+ * The pause between tests grows by this many times the duration of the last test. Otherwise votes would wait behind
+ * tests on a slow disk.
+ */
 const PAUSE_PER_TEST_TIME = 3;
 /** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
 const LAST_WRITE_MS = 5000;
@@ -94,7 +97,10 @@ export class DiskMonitor {
   readonly #dependencies: DiskMonitorDependencies;
   readonly #log: Stall;
   readonly #store: Stall;
-  /** From a write that hangs until a test without one. A disk that is always slow would otherwise look well between its writes. */
+  /**
+   * Set when a write to the WAL hangs, and cleared by a test in which none does. Otherwise a disk that is always slow
+   * would look healthy between its writes.
+   */
   #isWalTooSlow = false;
   #isTesting = false;
   #ticks = 0;
@@ -131,7 +137,10 @@ export class DiskMonitor {
     };
   }
 
-  /** An idle disk shows nothing, so this writes to it, unless it has just done so. */
+  /**
+   * Measures the WAL with a test write, because an idle disk shows nothing. Does nothing if the last test was too
+   * recent.
+   */
   testWal(): void {
     if (this.#isTesting || this.#ticks < this.#nextTestTick) return;
     const { electionTicks } = this.#options;
@@ -146,7 +155,8 @@ export class DiskMonitor {
       const hasHung = tookTicks > 2 * electionTicks;
       this.#nextTestTick =
         this.#ticks + (hasHung ? 0 : leastTicks + PAUSE_PER_TEST_TIME * tookTicks);
-      // A test counts until the next is overdue, so that disks which hang together are not mistaken for better ones.
+      // The result expires when the next test is overdue. So if all disks hang together, none looks better because of
+      // an old result.
       this.#provenUntilTick = this.#nextTestTick + tookTicks + leastTicks;
     });
   }

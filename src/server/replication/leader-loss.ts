@@ -72,7 +72,7 @@ export class LeaderLoss {
   #campaign(attemptsLeft: number): void {
     const { random, driver } = this.#dependencies;
     if (attemptsLeft === 0 || driver.leader !== NO_NODE) return;
-    // A further election would end the one that waits for the disk.
+    // A new campaign would abort the election whose vote is still being written.
     if (!driver.isWritingVote) driver.campaign();
     const { heartbeatIntervalMs } = this.#options;
     const waitMs = heartbeatIntervalMs + random.below(heartbeatIntervalMs);

@@ -27,12 +27,12 @@ export interface ClientCall {
 /** An entry that is not in the log yet. */
 export interface PendingWrite {
   readonly entry: Uint8Array;
-  /** It waits no longer than this, on the monotonic clock. */
+  /** The write's deadline, on the monotonic clock. */
   readonly untilMs: number;
   readonly call?: ClientCall | undefined;
   /** Called when Raft has taken it, with `RawNode.proposalTerm`. */
   readonly sent?: (term: number) => void;
-  /** Answers its client, if that is one of this member. */
+  /** Fails the client's call. Undefined for a write that another member has forwarded. */
   readonly refuse?: (error: Error) => void;
 }
 

@@ -54,7 +54,10 @@ export interface DriverOutlets {
   readonly peers: AppendStreams & { send(messages: readonly Message[]): void };
   readonly reads: { readStates(states: readonly ReadState[]): void };
   readonly owner: DriverOwner;
-  /** Gets the proposals of other members, and is told when Raft may take those that it has refused. */
+  /**
+   * Gets the proposals of other members. `reviewWaiting` is called when Raft may take proposals that it has
+   * refused.
+   */
   readonly admission: { receive(message: Message): void; reviewWaiting(): void };
 }
 
@@ -77,7 +80,10 @@ export interface RaftDriverDependencies {
  * for the disk.
  */
 export class RaftDriver implements AppendDriver, ApplyDriver {
-  /** Raft's state. Only the driver changes it, because it has to pass on Raft's output each time. */
+  /**
+   * A read-only view of Raft. Only the driver changes Raft's state, because it must pass on Raft's output
+   * after each change.
+   */
   readonly node: RaftView;
   readonly durable: DurableLog;
   readonly #options: RaftDriverOptions;

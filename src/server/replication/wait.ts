@@ -1,4 +1,7 @@
-/** Counts the ticks for which an entry is waited for. When it is reached, the newest one takes its place. */
+/**
+ * Counts how many ticks it takes to reach a log index. Once that index is reached, the newest index becomes
+ * the next target.
+ */
 export class Wait {
   #index = 0;
   #ticks = 0;
@@ -14,7 +17,10 @@ export class Wait {
     return this.#ticks;
   }
 
-  /** The longer of this wait and the one before, which is steady for a member that is always behind. */
+  /**
+   * The longer of the current wait and the previous one. Unlike the current wait, it stays high for a member
+   * that is always behind.
+   */
   get usualTicks(): number {
     return Math.max(this.#ticks, this.#previousTicks);
   }

@@ -96,7 +96,10 @@ export class OutgoingSnapshots {
     );
   }
 
-  /** Tells later whether the member has reconnected since, or its link has healed. That may happen during an attempt that is lost already. */
+  /**
+   * Returns a function that says whether the member has reconnected, or its link has healed, since this call. Call it
+   * before an attempt, because either may happen while a doomed attempt still runs.
+   */
   #watchLink(id: NodeId): () => boolean {
     const { transport, healedCount } = this.#dependencies;
     const [sinceMs, count] = [transport.activeSinceMs(id), healedCount(id)];

@@ -31,7 +31,10 @@ export class DiskRoom implements AppendRoom {
   walAllowanceBytes = Infinity;
   readonly #dependencies: DiskRoomDependencies;
   #decision = FIRST_DECISION;
-  /** What was too large for the disk: the leader's last append or snapshot, and the largest write that waits; otherwise 0. */
+  /**
+   * What was too large for the disk: the leader's last append or snapshot. The next field has the largest waiting
+   * write. 0 if there is none.
+   */
   #refused: number | 'snapshot' = 0;
   #refusedWriteBytes = 0;
   #storeSpace = UNLIMITED;
@@ -63,7 +66,7 @@ export class DiskRoom implements AppendRoom {
     space.isNeededBack = decision.isNeededBack;
   }
 
-  /** How much more room is needed. The size of a snapshot is not known, so for it all that is optional must go. */
+  /** How much more room is needed. A refused snapshot has no known size, so it asks for all space that can be freed. */
   wantedBytes(isLeader: boolean): number {
     if (isLeader) this.#refused = 0;
     if (this.#refused === 'snapshot') return Number.MAX_SAFE_INTEGER;

@@ -14,7 +14,7 @@ export const PATIENCE_MS = 2 * FULL_AFTER_MS;
 export interface Measurements {
   readonly roomFor: (work: Work) => number;
   readonly isAmple: boolean;
-  /** What entries that are not in the store yet will take. */
+  /** The space reserved for entries that are not in the store yet. */
   readonly promisedBytes: number;
   /** The size of a write or snapshot that is too large for the disk; 0 if there is none. */
   readonly wantedBytes: number;
@@ -27,9 +27,9 @@ export interface Measurements {
   /** Many appends wait, and freeing all dead records would make room for puts. */
   readonly isOutpaced: boolean;
   readonly nowMs: number;
-  /** As far as lack of room is the cause. */
+  /** The service phase if a full disk is among the causes; otherwise `serving`. */
   readonly phase: ServicePhase;
-  /** For whatever cause. */
+  /** Whether the member is out of service, for any cause. */
   readonly isOutOfService: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
   /** The other voters that can be reached. */
@@ -42,7 +42,7 @@ export interface Measurements {
 export const START = {
   state: 'ample' as RoomState,
   fitness: 'follows' as Fitness,
-  /** It has room for puts, and is not out of service for lack of it. */
+  /** The member has room for puts, and is not out of service because of a full disk. */
   takesPuts: true,
   /** No room for puts, not counting the time of freeing. */
   stuckMs: 0,
@@ -123,11 +123,14 @@ function stateOf(last: SpaceCondition, fitness: Fitness, now: Measurements): Roo
 const othersInService = ({ others }: Measurements): Measurements['others'] =>
   others.filter((other) => !other.isOutOfService);
 
-/** What the other parts of a member go by until the next measurement. */
+/**
+ * The decision that applies until the first measurement. Each measurement makes a new one, which the rest of the
+ * member follows.
+ */
 export const FIRST_DECISION = {
-  /** How far a follower takes puts that are not known to be committed. */
+  /** The kind of work whose space limit a follower applies to puts that are not known to be committed. */
   followerWork: 'put' as Work,
-  /** What a leader may have promised to puts, for the sake of its followers' disks. */
+  /** How many bytes of puts a leader may have under way, so that they fit on its followers' disks. */
   quorumBytes: Infinity,
   /** Full disks leave no quorum for puts. */
   lacksQuorum: false,
