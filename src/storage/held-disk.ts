@@ -14,7 +14,10 @@ import { type Hold, replaceAliasInError, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
 const READ_CHECK_MS = 100;
-/** In a check, a root with an alias can only cause the warning. Comparing it every time costs 1 % of the rate of puts. */
+/**
+ * How often a root with an alias is compared with its path. A difference causes only a warning, and comparing in every
+ * check costs 1 % of the rate of puts.
+ */
 const ROOT_CHECK_MS = 100;
 
 export interface HeldDiskOptions {
@@ -51,8 +54,9 @@ class FilesGoneError extends Error {
  *    or `snap` is another directory. Then the member's files count as deleted. The same holds for a moved root on a
  *    system without aliases.
  * 3. The content may be exchanged between that check and the call. So changes within `backend` and `snap` go through
- *    their own aliases. Names directly in a root have no such way: a new one, a purged segment and a store that is set
- *    aside are checked again, and taken back. The removal of a mark or a leftover there cannot be.
+ *    their own aliases. That is not possible for names directly in a root. So creating a name, purging a segment and
+ *    setting a store aside are checked again afterwards, and undone if necessary. Removing a mark or a leftover there
+ *    cannot be undone.
  *
  * The member's own renames and removals pass through here, and update the holds.
  */
@@ -70,7 +74,7 @@ export class HeldDisk implements Disk {
   readonly #holds = new Map<string, Hold>();
   /** Directories that the member itself has set aside. A call that is under way may still use their aliases. */
   readonly #formerHolds: Hold[] = [];
-  /** Those whose name led nowhere at the last check. */
+  /** The holds whose path did not exist at the last check. */
   readonly #missing = new WeakSet<Hold>();
   #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
   #rootsCheckedAtMs = Number.NEGATIVE_INFINITY;
@@ -206,7 +210,8 @@ export class HeldDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     const move = async (source: string, target: string): Promise<void> => {
       await this.#disk.rename(source, target);
-      // Other sources in a root are temporary, so a copy lacks them. The way back cannot replace a directory with content.
+      // Only the rename of a landmark needs confirming: other sources in a root are temporary, so a restored copy lacks
+      // them. Undoing it is safe, because a rename cannot replace a directory that has content.
       if (this.#landmarkDirectories.includes(resolve(from)))
         await this.#confirm(from, () => this.#disk.rename(target, source));
     };
@@ -274,12 +279,15 @@ export class HeldDisk implements Disk {
     await this.#lastCheck?.loss;
     const lost = await this.#check('write');
     if (lost === undefined) return;
-    // It fails if the change has gone away with the member's files.
+    // Undoing fails if the change has gone away with the member's files.
     await takeBack().catch(() => {});
     throw goneError(lost);
   }
 
-  /** A copy has segments of the same names, and only a rename can be taken back. Opening the WAL removes what a crash leaves. */
+  /**
+   * Removes a segment by renaming it first: a restored copy has segments of the same names, and only a rename can be
+   * undone. If a crash leaves the renamed file, opening the WAL removes it.
+   */
   async #removeSegment(path: string, located: string): Promise<void> {
     const aside = `${located}.tmp`;
     try {
@@ -306,14 +314,17 @@ export class HeldDisk implements Disk {
     }
   }
 
-  /** The path through the deepest directory that has an alias. Reads go through a root, to find a store missing. */
+  /**
+   * The path through the deepest directory that has an alias. Reads go through a root instead, so that they notice a
+   * missing store.
+   */
   #locate(path: string, use: Use): string | undefined {
     const isChange = use === 'write' || use === 'name';
     for (const held of isChange ? this.#directories.toSorted(deepestFirst) : this.#roots) {
       const hold = this.#holds.get(held);
       if (hold?.alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held))
         continue;
-      // A store that was moved away looks damaged to reads, and must not be marked so.
+      // To reads, a store that was moved away looks damaged. Refuse changes, so that it is not marked as damaged.
       if (this.#missing.has(hold) && !this.#roots.includes(held)) throw goneError(held);
       return hold.alias + path.slice(held === sep ? 0 : held.length);
     }
@@ -382,8 +393,9 @@ export class HeldDisk implements Disk {
   }
 
   /**
-   * The WAL opens only its newest segment for writing, and names a new one by a rename. Its file is held before
-   * that `change`, at `source`: afterwards the name may already lead into a copy.
+   * Runs `change`, and holds the file if `name` is a segment. The WAL opens only its newest segment for writing, and
+   * names a new one by a rename. The hold is taken at `source` before the change, because afterwards the name may
+   * already lead into a restored copy.
    */
   async #holdingSegment<T>(name: string, source: string, change: () => Promise<T>): Promise<T> {
     const path = resolve(name);

@@ -105,7 +105,7 @@ export class SyncMarkWriter {
   readonly #directory: string;
   readonly #dependencies: WriterDependencies;
   #mark: SyncMark;
-  /** The last write. At most one of the timer, one of a segment and two of votes are under way. */
+  /** The last queued write. At most four are queued: one for the timer, one for a segment and two for votes. */
   #writing: Promise<void> = Promise.resolve();
   /** Set until the timer's write is over. */
   #cancelTimer: (() => void) | undefined;
@@ -138,8 +138,9 @@ export class SyncMarkWriter {
   }
 
   /**
-   * Like {@link sync}, but waits no longer than the mark may lag. On a slow disk, a second sync would lose the election.
-   * If two are pending already, the later one writes this vote's mark too, and nothing is waited for.
+   * Like {@link sync}, but waits at most {@link MARK_DELAY_MS}: on a slow disk, a vote that waited for this second sync
+   * would lose the election. If the syncs of two votes are pending already, the later one also writes this vote's mark,
+   * and this resolves at once.
    */
   syncForVote(): Promise<void> {
     if (this.#voteSyncCount >= 2) return Promise.resolve();

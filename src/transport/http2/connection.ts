@@ -265,9 +265,9 @@ export class Connection implements Flushable {
   }
 
   /**
-   * New connections take turns, so that established ones need not wait for all of them. Established ones wait only while
-   * connections are accepted. The pause limits what waits; the order does not depend on it, because Node may resume a
-   * socket by itself.
+   * Defers the processing of input. New connections take turns, so that established ones need not wait for all of them.
+   * Established ones wait only while connections are being accepted. Pausing the socket limits the waiting input, but
+   * the order does not depend on it, because Node may resume a socket by itself.
    */
   #readInTurn(bytes: Buffer): void {
     const isNew = this.#firstReadsLeft > 0;

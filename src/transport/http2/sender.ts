@@ -35,7 +35,7 @@ const MAX_USEFUL_FRAME_BYTES = knob('sender.MAX_USEFUL_FRAME_BYTES', 128 * 1024,
 /** Limit of the streams that are examined after a write. */
 const MAX_EXAMINED_STREAMS = knob('sender.MAX_EXAMINED_STREAMS', 1024, [1]);
 
-/** A list is copied without its finished items only when there are so many. */
+/** A list is copied without its finished items only when it has about this many of them. */
 const MIN_TRIM = knob('sender.MIN_TRIM', 1024, [1]);
 
 const NOTHING = Buffer.alloc(0);

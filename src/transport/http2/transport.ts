@@ -21,7 +21,7 @@ import { TimerWheel } from './timer-wheel.js';
 /**
  * Node reports all ready sockets in one turn, so a thousand clients that begin or end together
  * would delay all others by tens of milliseconds. They get this many steps per turn, and more only
- * if the others take longer than that.
+ * if the rest of the turn takes longer than those steps.
  */
 const CONNECTION_STEPS_PER_TURN = knob('transport.CONNECTION_STEPS_PER_TURN', 16, [1, 2]);
 

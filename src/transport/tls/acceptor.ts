@@ -165,7 +165,7 @@ export class TlsAcceptor {
     return { secureContext, verifier: new Verifier(cas, 'client', this.#clock, this.#log) };
   }
 
-  /** Read only for the first context, because that blocks. */
+  /** Reads the system's CAs only once, for the first context, because reading them blocks the event loop. */
   #systemCaPool(): CaPool {
     this.#systemCas ??= readSystemCaPool();
     return this.#systemCas;

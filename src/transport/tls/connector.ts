@@ -17,7 +17,7 @@ export interface TlsConnectorDependencies {
   readonly logger: Logger;
 }
 
-/** How often to look for changed files. A {@link Dialer} returns its socket at once, so it cannot wait for that. */
+/** How often to look for changed files. A {@link Dialer} returns its socket at once, so it cannot check them itself. */
 const REFRESH_MS = 1000;
 
 /** The client side of TLS. */
@@ -55,8 +55,9 @@ export class TlsConnector {
   }
 
   /**
-   * Opens connections with the files that are loaded then. The server's certificate must be valid for `host`; undefined if the
-   * server has no name (a Unix socket). If it is refused, the server is told so at `address`.
+   * Returns a dialer that uses the files loaded at the time of each dial. The server's certificate must be valid for
+   * `host`, which is undefined if the server has no name (a Unix socket). If the certificate is refused, the server is
+   * told so at `address`.
    */
   dialer(host: string | undefined, address?: NetConnectOpts): Dialer {
     return (options) =>

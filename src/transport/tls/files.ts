@@ -11,7 +11,7 @@ export const MAX_FILE_BYTES = 64 * 1024 * 1024;
 export type ReadFile = (path: string) => Buffer;
 
 /**
- * The content of a file, or what a pipe gave at its first reading. It blocks, so it is for a start.
+ * The content of a file, or what a pipe gave when it was first read. This blocks, so use it only at startup.
  * @throws TlsError in Go's wording
  */
 export function readTlsFile(path: string): Buffer {
@@ -57,7 +57,7 @@ export class ChangingFile {
     try {
       stats = statSync(path);
     } catch {
-      // The reading reports why.
+      // `readTlsFile` below reports the error.
     }
     this.first = { version: versionOf(stats), content: readTlsFile(path) };
     this.#wasPipe = keptContentOf(path) !== undefined;

@@ -41,7 +41,7 @@ export class Reloading<Value> {
   readonly #logger: Logger;
   readonly #files: readonly ChangingFile[];
   #lastCheck: Promise<void> = Promise.resolve();
-  /** Set until that check begins. */
+  /** The next check, which callers share. Set until that check begins. */
   #nextCheck: Promise<void> | undefined;
   #versions: string;
   #loadAgainAtMs: number;
@@ -66,8 +66,8 @@ export class Reloading<Value> {
   }
 
   /**
-   * Loads the files if they have changed before this call. One check runs at a time, and later callers share the next.
-   * While the disk hangs, that one never begins, so they wait only until its time is up.
+   * Loads the files if they have changed before this call. One check runs at a time, and later callers share the next
+   * one. While the disk hangs, the next check never begins, so callers wait at most {@link PATIENCE_MS}.
    */
   refresh(): Promise<void> {
     this.#nextCheck ??= new Promise((resolve) => {

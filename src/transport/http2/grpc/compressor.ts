@@ -10,7 +10,7 @@ const MAX_SHORT_BYTES = knob('compressor.MAX_SHORT_BYTES', 32 * 1024, [100]);
 /** How much of the short ones is compressed in one turn of the event loop: about 2 ms. */
 const TURN_BYTES = knob('compressor.TURN_BYTES', 64 * 1024, [100]);
 const TURN_MS = 2;
-/** What waits gets as much time as other work has taken meanwhile, but no more than this. */
+/** Waiting messages get as much time as other work has taken meanwhile, but no more than this. */
 const MAX_SHARE_MS = knob('compressor.MAX_SHARE_MS', 20, [0]);
 /** Setting zlib up costs as much as compressing this. */
 const SETUP_BYTES = 2 * 1024;
