@@ -114,7 +114,9 @@ test('a file for another machine', async (t) => {
 
   await t.test('a member that has not started is listed by its id', async () => {
     await add('c', `http://0.0.0.0:${(await freePortPair()) + 1}`, `${file}.3`);
-    const names = variablesIn(`${file}.3`).ETCD_INITIAL_CLUSTER?.replace(/=[^,]*/g, '').split(',');
+    const names = variablesIn(`${file}.3`)
+      .ETCD_INITIAL_CLUSTER?.replace(/=[^,]*/g, '')
+      .split(',');
     assert.equal(new Set(names?.filter(Boolean)).size, 3);
   });
 
