@@ -1,5 +1,6 @@
 /** No fixed number of calls in flight caps the lease requests of a follower that is far from its leader. */
 import assert from 'node:assert/strict';
+import test from 'node:test';
 import { Semaphore } from '../../src/base/semaphore.js';
 import {
   Lease,
@@ -61,8 +62,9 @@ async function expectRoundTrips(
   most: number,
   askAll: (client: SimClient) => Promise<number[]>,
   leaderKind?: Plant,
+  limits = LIMITS,
 ): Promise<void> {
-  const restores = [useLimits(LIMITS), leaderKind?.()];
+  const restores = [useLimits(limits), leaderKind?.()];
   try {
     const cluster = await SimCluster.serving({ server: { tickMs: 1000, electionTicks: 10 } });
     const { machines, scheduler } = cluster;
@@ -105,3 +107,8 @@ trap(
 trap('so do the calls of TimeToLive', { 'the window does not grow': WINDOW_DOES_NOT_GROW }, () =>
   expectRoundTrips(4, askForTimes),
 );
+
+test('renewals that wait for their turn do not time out while the leader answers others', () => {
+  const limits = { ...LIMITS, 'request-window.MAX_CONNECTIONS': 4 };
+  return expectRoundTrips(IDS.length / 4 + 2, renewOnOneStream, LEADER_IS_AN_ETCD, limits);
+});

@@ -38,7 +38,8 @@ export interface LeaseForwardingDependencies {
 
 interface Waiter {
   readonly caller: Caller;
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
+  deadlineMs: number;
   readonly resolve: (answer: LeaseAnswer | undefined) => void;
   readonly reject: (error: Error) => void;
 }
@@ -59,7 +60,8 @@ interface Request extends LeaseQuestion {
  *    request.
  * 2. Renewals go in batches, as many at a time as are needed.
  * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
- *    renewals if the leader takes no batches. Their callers take turns.
+ *    renewals if the leader takes no batches. Their callers take turns. While the leader answers, a renewal that waits
+ *    for its turn does not time out: an etcd serves a stream's renewals one by one, however long that takes.
  * 4. A request that has failed pauses, and then begins again. After a change of leader, all begin again.
  */
 export class LeaseForwarding {
@@ -76,6 +78,8 @@ export class LeaseForwarding {
   #link: LeaderLink;
   #window: RequestWindow;
   #batchesInFlight = 0;
+  /** The leader has answered a single request since the last check. */
+  #hasAdvanced = false;
   #cancelCollecting: (() => void) | undefined;
 
   constructor(dependencies: LeaseForwardingDependencies) {
@@ -105,11 +109,12 @@ export class LeaseForwarding {
       if (this.#unsent.size >= MAX_QUEUED && !this.#unsent.has(key)) {
         throw new EtcdError('RequestTooManyRequests');
       }
+      const timeoutMs = deadlineMs - this.#dependencies.scope.nowMs();
       this.#enqueue({
         kind,
         id,
         key,
-        waiters: [{ caller, deadlineMs, resolve, reject }],
+        waiters: [{ caller, timeoutMs, deadlineMs, resolve, reject }],
         isAlone: false,
       });
       this.#checks.wake();
@@ -234,6 +239,7 @@ export class LeaseForwarding {
     const outcome = await link.ask(urls, request);
     leave(outcome !== 'failed' && outcome !== 'otherUrl');
     if (link !== this.#link) return;
+    if (typeof outcome !== 'string') this.#hasAdvanced = true;
     this.#settle(request, outcome);
     // After a failure, wait for the next check. Otherwise a leader that refuses connections would be dialed for every
     // queued request.
@@ -259,6 +265,7 @@ export class LeaseForwarding {
   #check(): boolean {
     const { scope, node, lessor } = this.#dependencies;
     const nowMs = scope.nowMs();
+    if (this.#hasAdvanced) this.#restartLimits(nowMs);
     if (!this.#dismissCallers(nowMs)) {
       this.#takeAll();
       return false;
@@ -276,6 +283,15 @@ export class LeaseForwarding {
     }
     this.#send();
     return true;
+  }
+
+  /** Only for renewals: a call of TimeToLive would stay in the queue after its client has given up. */
+  #restartLimits(nowMs: number): void {
+    this.#hasAdvanced = false;
+    for (const { kind, isAlone, waiters } of this.#unsent.values()) {
+      if (kind !== 'renewal' || !isAlone) continue;
+      for (const waiter of waiters) waiter.deadlineMs = nowMs + waiter.timeoutMs;
+    }
   }
 
   /** Ends the wait of callers that are gone or out of time. Returns whether others remain. */
