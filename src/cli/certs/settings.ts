@@ -88,7 +88,7 @@ export const tlsVariables = (prefix: string, directory: string): Variables => ({
 });
 
 /** Quotes the value only where needed, because `docker --env-file` keeps quotes as part of the value. */
-export const lineOf = (variable: string, value: string): string =>
+const lineOf = (variable: string, value: string): string =>
   /^[\w@%+=:,./[\]-]*$/.test(value)
     ? `${variable}=${value}`
     : `${variable}="${value.replace(/["\\$`]/g, '\\$&')}"`;

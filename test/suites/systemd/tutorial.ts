@@ -112,7 +112,7 @@ export function describeTutorial(cleanup: Cleanup, root: string): void {
 
     test('three members serve with TLS and users', async () => {
       await typeUntil(/^openssl/);
-      const stranger = 'bin/kvorum get a --cert= --key=';
+      const stranger = 'bin/kvorum get a';
       const refused = await own.attempt(inTerminal(`unset ETCDCTL_CERT ETCDCTL_KEY; ${stranger}`));
       assert.match(refused.stdout, /certificate/);
       assert.equal(
