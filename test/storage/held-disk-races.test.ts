@@ -16,16 +16,17 @@ import { waitUntil } from '../support/wait.js';
 
 const ALIASES = needsLinux('paths through /proc/self/fd');
 const GONE = { code: 'ENOENT' };
-/** Without modules: the test runner still loads its reporter while the first test runs. */
-const openDescriptors = (): number =>
-  fs.readdirSync('/proc/self/fd').filter((name) => {
+/** Only those of these directories: the test runner opens files of its own while the first test runs. */
+const descriptorsIn = (directories: string[]): string[] =>
+  fs.readdirSync('/proc/self/fd').flatMap((name) => {
     try {
-      return !/\.m?js$/.test(fs.readlinkSync(`/proc/self/fd/${name}`));
+      const path = fs.readlinkSync(`/proc/self/fd/${name}`);
+      return directories.some((directory) => path.startsWith(directory)) ? path : [];
     } catch {
       // It has been closed since it was listed, like that of the listing itself.
-      return false;
+      return [];
     }
-  }).length;
+  });
 const segment = (number: number): string => `wal/000000000000000${number}-0000000000000000.wal`;
 const FILES = [
   segment(0),
@@ -138,9 +139,10 @@ async function atEveryStep(
   exchange: (member: Member, old: string) => void,
 ): Promise<void> {
   for (let pausedStep = 1; ; pausedStep++) {
-    const descriptors = openDescriptors();
     const member = await setUp(t);
     const old = temporaryDirectory(t);
+    const directories = [member.live, old].map((path) => fs.realpathSync(path));
+    assert.notDeepEqual(descriptorsIn(directories), []);
     let steps = 0;
     let copy: string[] | undefined;
     member.hooks.step = () => {
@@ -156,7 +158,7 @@ async function atEveryStep(
     const replaced = await member.disk.findReplaced();
     await member.disk.close();
     const step = `step ${pausedStep}`;
-    assert.equal(openDescriptors(), descriptors, step);
+    assert.deepEqual(descriptorsIn(directories), [], step);
     if (copy === undefined)
       return assert.deepEqual([failure, replaced, steps > 0], [undefined, undefined, true]);
     if (failure) assert.equal(failure.code, 'ENOENT', failure.stack);
@@ -316,7 +318,8 @@ test('a purged segment leaves nothing behind, also on a disk too full for a rena
 });
 
 test('a call under way keeps its way into a store that is set aside', ALIASES, async (t) => {
-  const { disk, hooks, backendPath, damagedBackend } = await setUp(t);
+  const { live, disk, hooks, backendPath, damagedBackend } = await setUp(t);
+  const openDescriptors = (): number => descriptorsIn([fs.realpathSync(live)]).length;
   const descriptors = openDescriptors();
   hooks.step = async () => {
     hooks.step = () => {};
