@@ -17,7 +17,8 @@ on_the_machine() {
   for file in /var/lib/etcd/member /var/lib/etcd/*/member /etc/default/etcd; do
     [ -e "$file" ] || continue
     cmp -s settings /etc/default/etcd ||
-      fail "$host has $file, so nothing is changed. For a machine that has run a member, see docs/install.md."
+      fail "$host has $file, so nothing is changed. For a machine that has run a member, see docs/install.md.
+If it never has, run 'systemctl disable --now etcd' there, move $file aside, and try again."
   done
   umask 022
   npm install --global --prefix /usr/local --loglevel=error ./kvorum.tgz > /dev/null
@@ -67,6 +68,7 @@ for file in "$member/etcd.env" "$@"; do
   echo
 done > "$files/settings"
 
+# Without -o, root would give the key and the script to whoever has our user id on that machine.
 tar -C "$files" -cf - . | ssh "$host" "set -e
-  files=\$(mktemp -d); trap 'rm -rf \"\$files\"' EXIT; cd \"\$files\"; tar -xf -
+  files=\$(mktemp -d); trap 'rm -rf \"\$files\"' EXIT; cd \"\$files\"; tar -xof -
   \$([ \$(id -u) = 0 ] || echo sudo -n) sh install.sh --on-the-machine ${host#*@}"

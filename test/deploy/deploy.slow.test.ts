@@ -102,3 +102,19 @@ test('the static pod is what kubeadm makes of its configuration', async () => {
     assert.equal(`${scheme.toLowerCase()}://${host}:${port}`, url?.text, kind);
   }
 });
+
+test("install.sh gives the key to no user of the machine who has the operator's user id", async (t) => {
+  const directory = temporaryDirectory(t);
+  const write = (name: string, text = ''): void =>
+    writeFileSync(join(directory, name), text, { mode: 0o755 });
+  for (const name of ['kvorum.tgz', 'ca.crt', 'tls.crt', 'tls.key', 'etcd.env']) write(name);
+  // The files are unpacked on this machine. Instead of the installation, their owners are printed.
+  write('ssh', '#!/bin/sh\nexec /bin/sh -c "$2"\n');
+  for (const name of ['sh', 'sudo']) write(name, '#!/bin/sh\nstat -c %u . * | sort -u\n');
+  const { stdout, stderr } = await runCommand(
+    join(repositoryRoot, 'deploy', 'install.sh'),
+    ['root@machine', join(directory, 'kvorum.tgz'), directory],
+    { environment: { PATH: `${directory}:${process.env.PATH}`, TAR_OPTIONS: '--owner=4242' } },
+  );
+  assert.equal(stdout, `${process.getuid?.()}\n`, stderr);
+});

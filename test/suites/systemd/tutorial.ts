@@ -162,6 +162,7 @@ export function describeTutorial(cleanup: Cleanup, root: string): void {
       assert.equal(await own.run(install('master1')), '10.0.0.1: etcd serves');
       const { exitCode, stdout } = await own.attempt(install('master2'));
       assert.match(`${exitCode} ${stdout}`, /^1 10.0.0.1 has .*nothing is changed/);
+      assert.match(stdout, /If it never has, run 'systemctl disable --now etcd' there/);
       assert.equal(await first.run(state), before);
     });
   });
