@@ -1,9 +1,11 @@
 /** `member add` and `member replace` with `--settings-file`, against real members. */
 import assert from 'node:assert/strict';
-import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { settingsText } from '../../src/cli/certs/settings.js';
 import { variablesIn } from '../cli/certs/run.js';
+import { proxyFor } from '../proxy/support/start-proxy.js';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
@@ -92,6 +94,16 @@ test('a file for another machine', async (t) => {
     assert.deepEqual([await memberCount(), existsSync(file)], [1, false]);
   });
 
+  await t.test('a proxy that lists itself instead of the members is refused', async (t) => {
+    const members = { advertisedUrl: '127.0.0.1:23790', prefix: '', ttlSeconds: 0 };
+    const proxy = await proxyFor(t, [first.clientAddress], { members });
+    const words = ['member', 'add', 'b', '--learner', `--peer-urls=${peerUrl}`];
+    const through = { clientAddress: proxy.address };
+    const { stderr } = await kvorum(through, ...words, `--settings-file=${file}`);
+    assert.match(stderr, /set --endpoints to a member/);
+    assert.deepEqual([await memberCount(), existsSync(file)], [1, false]);
+  });
+
   await t.test('the output is the usual one, and the notes say what is left to do', async () => {
     const { stdout, stderr } = await add('b', peerUrl);
     const printed = [...stdout.matchAll(/^(ETCD_\w+)="(.*)"$/gm)];
@@ -118,6 +130,21 @@ test('a file for another machine', async (t) => {
       .ETCD_INITIAL_CLUSTER?.replace(/=[^,]*/g, '')
       .split(',');
     assert.equal(new Set(names?.filter(Boolean)).size, 3);
+  });
+
+  await t.test('the file of a running member stays, and so does the cluster', async () => {
+    const own = join(directory, 'own.env');
+    const text = settingsText({ ETCD_NAME: first.name });
+    writeFileSync(own, text);
+    const { stderr } = await add('d', 'http://127.0.0.1:2', own);
+    assert.ok(stderr.includes(`has the settings of member ${first.name}`), stderr);
+    assert.deepEqual([await memberCount(), readFileSync(own, 'utf8')], [3, text]);
+  });
+
+  await t.test('so does the file of a member that has not started', async () => {
+    const before = readFileSync(file, 'utf8');
+    assert.match((await add('d', 'http://127.0.0.1:2')).stderr, /has the settings of member/);
+    assert.equal(readFileSync(file, 'utf8'), before);
   });
 
   await t.test('an edited file stays, and so does the cluster', async () => {

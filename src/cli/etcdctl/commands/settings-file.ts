@@ -9,6 +9,7 @@ import {
   FIRST_SETTINGS,
   type Identity,
   isLoopback,
+  type OldSettings,
   ownVariables,
   pathsInPlace,
   readSettings,
@@ -55,7 +56,7 @@ export async function writeSettingsFile(
   joiner: Joiner,
 ): Promise<void> {
   checkJoiner(joiner);
-  checkFile(path);
+  checkFile(path, joiner.others);
   const source = await connection
     .unary(Inspect.methods.settings, {}, session.commandTimeoutMs)
     .catch((error: unknown) => {
@@ -74,6 +75,12 @@ function checkJoiner({ name, urls, others }: Joiner): void {
   if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
     throw refusal('--settings-file needs peer URLs with http or https');
   }
+  // A gRPC proxy lists itself instead of the members, so the file would lack the cluster.
+  if (!others.some(({ peerUrls }) => peerUrls.length > 0)) {
+    throw refusal(
+      'this endpoint does not list the members, so it may be a proxy: set --endpoints to a member',
+    );
+  }
   const names = [name, ...others.map((other) => other.name)];
   const unfit = names.find((each) => /[,=]/.test(each) || escapeInvisible(each) !== each);
   if (name === '' || unfit !== undefined) {
@@ -85,19 +92,32 @@ function checkJoiner({ name, urls, others }: Joiner): void {
   }
 }
 
-function checkFile(path: string): void {
-  let isEdited: boolean | undefined;
+function checkFile(path: string, others: readonly Member[]): void {
+  let old: OldSettings | undefined;
   try {
-    isEdited = readSettings(path)?.isEdited;
+    old = readSettings(path);
   } catch (error) {
     throw refusal(`cannot read ${path}: ${reasonOf(error)}`);
   }
-  if (isEdited) {
+  if (old === undefined) return;
+  if (old.isEdited) {
     throw refusal(
       `${path} has been edited, or is not kvorum's: move it aside, or name another file`,
     );
   }
+  // It may be the /etc/default/etcd of a running member, which would fail at its next start.
+  const owner = others.find((other) => isFileOf(other, old));
+  if (owner !== undefined) {
+    throw refusal(`${path} has the settings of member ${nameOf(owner)}: name another file`);
+  }
 }
+
+const isFileOf = ({ name, peerUrls }: Member, { lines }: OldSettings): boolean =>
+  lines.includes(`ETCD_NAME=${name}`) ||
+  lines.includes(`ETCD_INITIAL_ADVERTISE_PEER_URLS=${peerUrls.join()}`);
+
+/** A member that has not started has no name yet. */
+const nameOf = (member: Member): string => member.name || member.id.toString(16);
 
 function settingsOf(
   joiner: Joiner,
@@ -178,8 +198,6 @@ function identityOf({ name, urls, others }: Joiner): Identity {
   const isLocal = models.length > 0 && models.every(({ url }) => isLoopback(hostOf(url)));
   const host = isLocal && !isLoopback(hostname) ? '127.0.0.1' : hostname;
   const port = twin === undefined ? portOf(peerUrl) - 1 : portOf(twin.url);
-  // A member that has not started has no name yet.
-  const nameOf = (member: Member): string => member.name || member.id.toString(16);
   const items = (member: string, list: readonly string[]): string[] =>
     list.map((url) => `${member}=${url}`);
   return {
