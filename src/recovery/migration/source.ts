@@ -5,6 +5,7 @@ import type { Disk } from '../../storage/disk.js';
 import { decodeV2Members, type Snapshotter } from '../../storage/snap/index.js';
 import {
   newestSnapshotEntry,
+  RESTORED_TERM,
   readLog,
   startingSnapshot,
   type WalSnapshot,
@@ -93,7 +94,10 @@ async function stateInLog(
   const applied = entries.slice(0, index - start.index);
   const later = entries.slice(applied.length);
   const term = applied.at(-1)?.term ?? start.term;
-  if (start.index + applied.length < index || (facts.term !== 0 && facts.term !== term)) {
+  // A restore by etcd 3.4 leaves the term that a newer snapshot had.
+  const isJustRestored = start.index === index && start.term === RESTORED_TERM;
+  const hasOtherTerm = facts.term !== 0 && facts.term !== term && !isJustRestored;
+  if (start.index + applied.length < index || hasOtherTerm) {
     throw new RefusedDataError(
       `contains the state after entry ${index} of term ${facts.term}, which is not in the WAL ${walDirectory}`,
     );

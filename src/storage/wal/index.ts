@@ -22,7 +22,7 @@ export {
   WalQueueFullError,
   WalSnapshotError,
 } from './errors.js';
-export { readLogReach } from './log-reach.js';
+export { RESTORED_TERM, readLogReach } from './log-reach.js';
 export { createWal, openWal, removeMarkOfRestored, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';
 export { readEntries } from './read-entries.js';
