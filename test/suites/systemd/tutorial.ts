@@ -148,7 +148,7 @@ export function describeTutorial(cleanup: Cleanup, root: string): void {
       await Promise.all([replaced, install()]);
       assert.deepEqual(steps, []);
       await assertWell();
-      const key = '/registry/configmaps/shop/meanwhile';
+      const key = '/trial/configmaps/shop/meanwhile';
       const read = `ETCDCTL_ENDPOINTS=https://10.0.0.3:2379 bin/kvorum get ${key} --keys-only`;
       assert.equal(await own.run(inTerminal(read)), key);
       await own.run(inTerminal('bin/kvorum backup verify s3://backups/etcd --restore'));
