@@ -120,7 +120,8 @@ test('a file for another machine', async (t) => {
 
   await t.test('a member that is added already still gets its file', async () => {
     const { stderr } = await add('b', peerUrl, `${file}.2`);
-    assert.match(stderr, /^Wrote [\s\S]*Peer URLs already exists/);
+    // An id is made from the URL and the second, as in etcd.
+    assert.match(stderr, /^Wrote [\s\S]*(?:Peer URLs|member ID) already exist/);
     assert.equal(readFileSync(`${file}.2`, 'utf8'), readFileSync(file, 'utf8'));
   });
 
