@@ -4,6 +4,7 @@ import { supports } from '../../server/state/releases.js';
 import { Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from '../../storage/backend/index.js';
 import { type BoltBucket, BoltCorruptError, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
+import { RESTORED_TERM } from '../../storage/wal/index.js';
 
 /** The data in an etcd database except the keys. */
 export interface DatabaseFacts {
@@ -88,4 +89,11 @@ const positionOf = (value: Buffer | undefined): number =>
 function readMember(value: Buffer): Member {
   const { isPromote: _, maxLearners: __, ...member } = decodeMember(value.toString('utf8'));
   return member;
+}
+
+/** Whether the database fits a WAL that starts after `snapshotIndex`, and has the database's last entry with `term`. */
+export function fitsTerm(facts: DatabaseFacts, term: number, snapshotIndex: number): boolean {
+  // A restore by etcd 3.4 leaves the term that a newer snapshot had.
+  const isJustRestored = facts.index === snapshotIndex && term === RESTORED_TERM;
+  return facts.term === 0 || facts.term === term || isJustRestored;
 }

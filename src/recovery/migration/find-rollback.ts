@@ -6,7 +6,7 @@ import {
   retireDatabase,
   retiredDatabase,
 } from '../../server/etcd-rollback.js';
-import { readDatabaseFacts } from './etcd-database.js';
+import { fitsTerm, readDatabaseFacts } from './etcd-database.js';
 
 /** The WAL that this member continues. */
 export interface CommonLog {
@@ -32,7 +32,7 @@ export async function findEtcdRollback(
     const facts = await readDatabaseFacts(disk, etcdDatabase);
     index = facts.index;
     const term = storage.term(index);
-    isOfThisLog = term !== undefined && (facts.term === 0 || facts.term === term);
+    isOfThisLog = term !== undefined && fitsTerm(facts, term, snapshotIndex);
   } catch (error) {
     // This member does not need etcd's database, so continue.
     logger.warn('the database of etcd cannot be read', {

@@ -5,13 +5,12 @@ import type { Disk } from '../../storage/disk.js';
 import { decodeV2Members, type Snapshotter } from '../../storage/snap/index.js';
 import {
   newestSnapshotEntry,
-  RESTORED_TERM,
   readLog,
   startingSnapshot,
   type WalSnapshot,
   walExists,
 } from '../../storage/wal/index.js';
-import { type DatabaseFacts, readDatabaseFacts } from './etcd-database.js';
+import { type DatabaseFacts, fitsTerm, readDatabaseFacts } from './etcd-database.js';
 import { correctedMembers } from './etcd-membership.js';
 import { unknownReleaseReason } from './releases.js';
 
@@ -94,10 +93,7 @@ async function stateInLog(
   const applied = entries.slice(0, index - start.index);
   const later = entries.slice(applied.length);
   const term = applied.at(-1)?.term ?? start.term;
-  // A restore by etcd 3.4 leaves the term that a newer snapshot had.
-  const isJustRestored = start.index === index && start.term === RESTORED_TERM;
-  const hasOtherTerm = facts.term !== 0 && facts.term !== term && !isJustRestored;
-  if (start.index + applied.length < index || hasOtherTerm) {
+  if (start.index + applied.length < index || !fitsTerm(facts, term, start.index)) {
     throw new RefusedDataError(
       `contains the state after entry ${index} of term ${facts.term}, which is not in the WAL ${walDirectory}`,
     );
