@@ -32,7 +32,13 @@ export class Rule {
     for (const at of this.#site.machines) {
       const other = books.timelineOf(at);
       if (!other || at === machine || !this.#site.areInTouch(machine, at)) continue;
-      if (other.clusterId !== own.clusterId) continue;
+      if (other.clusterId !== own.clusterId) {
+        // An unused cluster of one gives way to one that dials its address, unless its token asks for a new cluster.
+        const isUnused = members.length === 1 && own.kind === 'bootstrap' && own.owed.length === 0;
+        const isDialed = books.dataOf(at)?.members?.some(({ url }) => url === machine.peerUrl);
+        if (isUnused && isDialed) yield { kind: 'unwritten', isBinding: false };
+        continue;
+      }
       const isListed = members.some(({ url, hasStarted }) => hasStarted && url === at.peerUrl);
       if (isListed && other.hasRemoved(memberId) && obeys(own, other, at))
         yield { kind: 'removed', isBinding: at.service !== undefined };
