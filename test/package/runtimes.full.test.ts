@@ -165,5 +165,6 @@ async function tryYarnCommands(project: UserProject): Promise<void> {
   await project.run(['yarn', 'node', 'shop.mjs'], async (url) => {
     await yarn(`etcdctl --endpoints=${url} --dial-timeout=1m snapshot save saved.db`);
   });
-  await yarn('etcdutl snapshot restore saved.db --data-dir=restored');
+  // Beside the data of the servers above, which have the same id, the restore would warn.
+  await yarn('etcdutl snapshot restore saved.db --data-dir=restores/first');
 }
