@@ -105,6 +105,11 @@ export class SimClient {
     });
   }
 
+  /** While a snapshot is installed, {@link appliedIndex} is the snapshot's, but the old leases are still shown. */
+  get isInstallingSnapshot(): boolean {
+    return this.#machine.server?.store.isReadable === false;
+  }
+
   /** The last entry that the member has applied; undefined if it does not run. */
   get appliedIndex(): number | undefined {
     return this.#machine.server?.appliedIndex;

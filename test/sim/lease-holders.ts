@@ -398,7 +398,7 @@ export class LeaseHolders {
 
   async #list(): Promise<void> {
     const client = this.#someClient();
-    const { appliedIndex = 0 } = client;
+    const appliedIndex = client.isInstallingSnapshot ? 0 : (client.appliedIndex ?? 0);
     const { header, leases } = await client.call(leaseLeases, {}, { timeoutMs: TIMEOUT_MS });
     const ids = leases.map(({ id }) => id);
     assert.ok(!ids.includes(this.#unknown.id), 'a lease is listed that nobody has granted');
