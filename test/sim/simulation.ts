@@ -42,6 +42,8 @@ const PROGRESS_WRITES = 5;
 const RESTART_MS = 1000;
 /** In a second; busy clusters have a tenth of that. */
 const MOST_HAPPENINGS = 30_000;
+/** A client's own steps do not count. A member alone answers so fast that they are a third of the limit. */
+const CLIENT_HAPPENINGS_PER_OPERATION = 4;
 const sum = (counts: number[]): number => counts.reduce((total, count) => total + count, 0);
 /**
  * With small limits, work takes a turn for each key. So only the busiest member's turns count, each as a third, and the
@@ -291,7 +293,9 @@ export class Simulation {
 
   /** Throws if members keep each other busy with nothing. */
   #checkPace(): void {
-    const { nowMs, turns, happenings } = this.scheduler;
+    const { nowMs, turns } = this.scheduler;
+    const ofClients = CLIENT_HAPPENINGS_PER_OPERATION * this.clients.load.operations.length;
+    const happenings = this.scheduler.happenings - ofClients;
     const { seconds, weigh } = this.#pace;
     if (nowMs >= this.#period.endMs) {
       this.#period = { endMs: nowMs + seconds * 1000, happenings };
