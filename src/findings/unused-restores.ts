@@ -30,6 +30,7 @@ export class UnusedRestores {
         dataDir,
         name,
         isRestored: cluster.restoredRevision > 0,
+        timelineUnixMs: cluster.timeline?.unixMs,
         peerUrls: [...advertisePeerUrls, ...(cluster.member(memberId)?.peerUrls ?? [])],
         otherPeerUrls: others.flatMap(({ peerUrls }) => peerUrls),
       },

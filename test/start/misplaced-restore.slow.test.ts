@@ -1,8 +1,9 @@
 /** Restores that miss the directories of their member. */
 import assert from 'node:assert/strict';
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { findUnusedRestores } from '../../src/recovery/directory/neighbours.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { runCommand, untilPrinted } from '../support/command.js';
@@ -95,6 +96,30 @@ test('the directories of other members cause no alarm', async (context) => {
   await restore(copy, []);
   await startMember(context, { dataDirectory: copy });
   assert.deepEqual(await unusedFor(member), []);
+});
+
+test('a member that serves the copy of a restore does not report the original', async (context) => {
+  const { parent, member, ask, restore } = await saved(context, () => ['--snapshot-count=1']);
+  const { dataDirectory } = member;
+  const [original, later] = [join(parent, 'original'), join(parent, 'later')];
+  await member.stop();
+  rmSync(dataDirectory, { recursive: true });
+  await restore(original);
+  assert.equal((await runCommand('cp', ['-Rp', original, dataDirectory])).exitCode, 0);
+  assert.deepEqual(await unusedFor(member, true), []);
+
+  // A member keeps only its last few `.snap` files.
+  const snap = join(dataDirectory, 'member', 'snap');
+  const first = readdirSync(snap).find((name) => name.endsWith('.snap')) ?? assert.fail();
+  await member.start();
+  await ask('put', 'again', '1');
+  await member.stop();
+  rmSync(join(snap, first), { force: true });
+  await setTimeout(1000);
+  await restore(later);
+  await member.start();
+  await untilPrinted(/restore_unused/, () => ask('status'));
+  assert.equal(/it is in (.*), but this member/.exec((await ask('status')).stdout)?.[1], later);
 });
 
 test('beside an old --wal-dir, the printed command lets the restored member start', async (context) => {

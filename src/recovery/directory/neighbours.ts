@@ -92,6 +92,8 @@ export interface RunningMember {
   readonly peerUrls: readonly string[];
   /** Its own data comes from a restore, which outranks earlier ones. */
   readonly isRestored: boolean;
+  /** When its timeline began. It stands for the time of that restore, once the `.snap` file is purged. */
+  readonly timelineUnixMs?: number | undefined;
   /** Those of the other members of its cluster, whose directories may be beside its own. */
   readonly otherPeerUrls: readonly string[];
 }
@@ -102,7 +104,11 @@ export async function findUnusedRestores(own: RunningMember, disk: Disk): Promis
   return await select(neighbours, async ({ path, isNested }) => {
     const unixMs = await restoredUnixMs(path, disk);
     if (unixMs === undefined) return false;
-    if (own.isRestored && unixMs < ((await restoredUnixMs(own.dataDir, disk)) ?? 0)) return false;
+    if (own.isRestored) {
+      const ownUnixMs = (await restoredUnixMs(own.dataDir, disk)) ?? own.timelineUnixMs ?? 0;
+      // Its data may be a copy of this directory, and `tar` keeps only whole seconds.
+      if (unixMs < ownUnixMs + 1000) return false;
+    }
     const member = await restoredMember(path, disk);
     if (member === undefined) return false;
     const urls = member === 'unknown' ? [] : member.peerUrls;
