@@ -98,6 +98,18 @@ test('the directories of other members cause no alarm', async (context) => {
   assert.deepEqual(await unusedFor(member), []);
 });
 
+test('a restore in the place of data that was moved aside causes no warning', async (context) => {
+  const { parent, member, restore } = await saved(context);
+  const { dataDirectory } = member;
+  await member.stop();
+  renameSync(dataDirectory, `${dataDirectory}.bak`);
+  assert.deepEqual((await restore(dataDirectory)).warned, []);
+
+  renameSync(`${dataDirectory}.bak`, join(parent, 'before-1'));
+  renameSync(join(dataDirectory, 'member'), join(dataDirectory, 'member.damaged-1'));
+  assert.deepEqual((await restore(dataDirectory)).warned, []);
+});
+
 test('a member that serves the copy of a restore does not report the original', async (context) => {
   const { parent, member, ask, restore } = await saved(context, () => ['--snapshot-count=1']);
   const { dataDirectory } = member;

@@ -129,9 +129,12 @@ export interface RestoreTarget {
 export async function findUsedDirectories(target: RestoreTarget, disk: Disk): Promise<string[]> {
   const { dataDir, name, memberId } = target;
   const own = basename(resolve(dataDir));
+  const hasHadMember = await hasMemberFiles(dataDir, disk).catch(() => false);
   return await select(await neighboursOf(dataDir, name, disk), async ({ path, isNested }) => {
     const { snapDirectory, walDirectory } = layoutOf(path);
     if (isNested || own === `${basename(path)}.etcd`) return await hasMemberFiles(path, disk);
+    // The target is the member's own directory then, and the sibling is old data that was moved aside.
+    if (hasHadMember || basename(path).startsWith(own)) return false;
     if (!(await disk.exists(snapDirectory)) || (await restoredMember(path, disk))) return false;
     const metadata = await readWalMetadata(disk, walDirectory);
     return metadata !== undefined && decodeMetadata(metadata).memberId === memberId;
