@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node
 import { Agent, get } from 'node:https';
 import { delimiter, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { freePortPair } from '../support/ports.js';
@@ -144,16 +145,23 @@ test('the CA of a running cluster is replaced', async (t) => {
     agent: agentWith(t, join(oldFiles, name), cas),
     port,
   }));
-  for (const { agent, port } of connected) {
-    assert.deepEqual(await admissions(agent, port), [true, true, true]);
-  }
-  await rollOut(STEPS.drop, newCa, [newCa]);
-
-  await t.test('open connections of the old CA are still served', async () => {
+  const assertServed = async (): Promise<void> => {
     for (const { agent, port } of connected) {
-      assert.deepEqual(await admissions(agent, port), [true, true, true]);
+      assert.deepEqual(await admissions(agent, port), [true, true, true], `port ${port}`);
     }
+  };
+  await assertServed();
+  let isDropped = false;
+  // A member closes idle HTTP/1 connections, so these are in use however long the step takes.
+  const useConnections = async (): Promise<void> => {
+    while (!isDropped) await assertServed().then(() => delay(100));
+  };
+  const dropping = rollOut(STEPS.drop, newCa, [newCa]).finally(() => {
+    isDropped = true;
   });
+  await Promise.all([dropping, useConnections()]);
+
+  await t.test('open connections of the old CA are still served', assertServed);
 
   await t.test('both ports accept the new CA, and refuse the old one', async () => {
     for (const { name, port } of holders) {
