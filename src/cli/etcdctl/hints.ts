@@ -12,7 +12,7 @@ const HINTS: readonly (readonly [answer: string, hint: string])[] = [
     'mvcc: database space exceeded',
     // The error does not say what is full, and each cause has another remedy.
     '`kvorum status --cluster` shows if the store, the memory or a disk is full, and what to do. ' +
-      'Otherwise a prefix or role has reached its quota: see `kvorum quota list`.',
+      'Otherwise this request is too large for the space that is left, or a prefix or role has reached its quota: see `kvorum quota list`.',
   ],
   [
     'user name is empty',
