@@ -537,6 +537,11 @@ export class KvorumServer {
     if (damageBehind(error) === undefined) {
       this.logger.error('fatal error, the member is stopping', { error: error.message });
     }
+    this.stopWith(error);
+  }
+
+  /** Ends this run with `error`, which whoever awaits the end may answer with another start. */
+  protected stopWith(error: Error): void {
     this.#stop(error).catch(() => {});
   }
 

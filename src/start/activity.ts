@@ -22,7 +22,7 @@ const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
   'repair-from-log': 'it rebuilds its store from the WAL',
   'repair-from-peer': "it copies another member's store",
   'repair-from-backup': 'it rebuilds its store from the backup',
-  'set-aside': 'it moves its old data aside',
+  'set-aside': 'it starts without its old data',
 };
 
 /** A plan in words. Its name alone may mislead: `found` creates a cluster, because none was found. */

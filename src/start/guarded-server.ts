@@ -84,7 +84,10 @@ export class GuardedServer extends KvorumServer {
     this.timelineGuard = guard;
     this.standingAnswers = new StandingAnswers(options, own, { ...tools, guard, hold });
     this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, publisher });
-    this.lateCalls = new LateCalls(options, own, { ...tools, fail: (error) => this.fail(error) });
+    this.lateCalls = new LateCalls(options, own, {
+      ...tools,
+      stop: (error) => this.stopWith(error),
+    });
     peers.attach(guard, stops, this.lateCalls);
     this.hooks = {
       tookOver: () => this.#timelineKeeper.tookOver(),

@@ -24,7 +24,7 @@ export class LateCallError extends Error {
 export interface LateCallsDependencies {
   readonly scope: Clock;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
-  readonly fail: (error: Error) => void;
+  readonly stop: (error: Error) => void;
 }
 
 /**
@@ -51,14 +51,14 @@ export class LateCalls {
 
   /** A member with another cluster id has dialed this one. */
   calledByOther(call: Call): void {
-    const { scope, driver, fail } = this.#dependencies;
+    const { scope, driver, stop } = this.#dependencies;
     const options = this.#options;
     const { state } = this.#data;
     if (options.hasRandomPeerPort || call.peerUrls.length === 0) return;
     if (!hasBeenAlone(this.#data) || !isFromOwnCluster(call, options)) return;
     // Before an entry of its own term, the store may lack writes.
     if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
-    if (isUnwritten(state, options)) fail(new LateCallError(call));
+    if (isUnwritten(state, options)) stop(new LateCallError(call));
     else this.#last = { call, atMs: scope.nowMs() };
   }
 }

@@ -121,6 +121,7 @@ test('after a late call, a member that has its peer URL joins by itself', async 
   await start(cluster, cluster.b);
   await add(cluster);
   await untilJoined(cluster);
+  assert.doesNotMatch(cluster.log.join('\n'), /fatal/);
 });
 
 test('an unused cluster of one that was never called joins with the right settings', async () => {
