@@ -738,6 +738,20 @@ describe('Lease requests on a follower', () => {
     assert.ok(follower.state.mostUnderWay <= 16, `${follower.state.mostUnderWay} at a time`);
   });
 
+  it('keep to fifty connections in a burst', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    const renewals = idsUpTo(12_000).map((id) => {
+      leader.lessor.grant(id, 60);
+      return follower.leases.requests.renew(id);
+    });
+    while (follower.state.underWay > 0) await deliver();
+    assert.deepEqual(new Set(await Promise.all(renewals)), new Set([60]));
+    assert.ok(follower.state.mostUnderWay <= 50, `${follower.state.mostUnderWay} at a time`);
+  });
+
   it('share an answer with their repeats, but not one that the leader gave before they came', async () => {
     const [leader, follower] = [createMember(), createMember()];
     leader.lead();

@@ -42,6 +42,14 @@ const LEADER_IS_AN_ETCD = instead(PeerLeaseAnswers.prototype, 'keepAllAlive', {
   value: async () => ({ status: 404, text: '404 page not found' }),
 });
 
+async function grantAll(cluster: SimCluster, client: SimClient): Promise<void> {
+  const grant = (id: bigint) => client.call(leaseGrant, { id, ttl: TTL_SECONDS });
+  for (let first = 0; first < IDS.length; first += 100) {
+    await cluster.settle(Promise.all(IDS.slice(first, first + 100).map(grant)));
+  }
+  await cluster.run(1000);
+}
+
 /** Resolves to the TTLs. */
 function renewOnOneStream(client: SimClient): Promise<number[]> {
   return new Promise((resolve) => {
@@ -70,11 +78,7 @@ async function expectRoundTrips(
     const { machines, scheduler } = cluster;
     const follower = machines.find(({ server }) => server?.isLeader === false) ?? assert.fail();
     const client = new SimClient(follower, scheduler);
-    const grant = (id: bigint) => client.call(leaseGrant, { id, ttl: TTL_SECONDS });
-    for (let first = 0; first < IDS.length; first += 100) {
-      await cluster.settle(Promise.all(IDS.slice(first, first + 100).map(grant)));
-    }
-    await cluster.run(1000);
+    await grantAll(cluster, client);
     cluster.network.delayMs = () => ROUND_TRIP_MS / 2;
     const beganMs = scheduler.nowMs;
     const { ttls, endedMs } = await cluster.settle(
@@ -112,3 +116,20 @@ test('renewals that wait for their turn do not time out while the leader answers
   const limits = { ...LIMITS, 'request-window.MAX_CONNECTIONS': 4 };
   return expectRoundTrips(IDS.length / 4 + 2, renewOnOneStream, LEADER_IS_AN_ETCD, limits);
 });
+
+for (const lost of ['requests', 'responses']) {
+  test(`a follower renews 1,500 leases at once, although large ${lost} get lost`, async () => {
+    const cluster = await SimCluster.serving({ server: { tickMs: 1000, electionTicks: 10 } });
+    const { machines, network, scheduler } = cluster;
+    const leader = machines.find(({ server }) => server?.isLeader) ?? assert.fail();
+    const follower = machines.find((machine) => machine !== leader) ?? assert.fail();
+    const client = new SimClient(follower, scheduler);
+    await grantAll(cluster, client);
+    if (lost === 'requests') network.loseLarge(follower.name, leader.name);
+    else network.loseLarge(leader.name, follower.name);
+    const beganMs = scheduler.nowMs;
+    const ttls = await cluster.settle(renewOnOneStream(client));
+    assert.equal(ttls.filter((ttl) => ttl === TTL_SECONDS).length, IDS.length);
+    assert.ok(scheduler.nowMs - beganMs < 1000);
+  });
+}

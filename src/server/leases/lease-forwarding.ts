@@ -15,9 +15,14 @@ import { RequestWindow } from './request-window.js';
 
 /** Limit of different requests that wait to be sent. Each takes about 1 KiB. */
 export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 1024));
-/** Renewals in one request. */
-const MAX_BATCH = knob('lease-forwarding.MAX_BATCH', 4096, [1, 2]);
-relate('the peer port takes a batch', () => MAX_BATCH.value * BATCH_ITEM_BYTES <= 64 * 1024);
+/**
+ * Renewals in one request. With its headers it fits into IPv6's smallest packet, 1,280 bytes. So it passes a link with
+ * a wrong MTU, as etcd's single renewals do.
+ */
+const MAX_BATCH = knob('lease-forwarding.MAX_BATCH', 100, [1, 2]);
+relate('a batch fits into a packet', () => MAX_BATCH.value * BATCH_ITEM_BYTES <= 800);
+/** Each batch in flight needs a connection, and a member may have only 1,024 open files. */
+const MAX_BATCHES_IN_FLIGHT = 50;
 /**
  * Renewals are collected for this long, times the number of batches in flight. So a round trip of 100 ms needs about
  * ten connections, and a leader that hangs gets fifty.
@@ -58,7 +63,7 @@ interface Request extends LeaseQuestion {
  * 1. A request waits until it can be sent, and identical requests join it meanwhile. They never join one that is in
  *    flight: the leader may have renewed the lease before they arrived, but their clients count the TTL from their own
  *    request.
- * 2. Renewals go in batches, as many at a time as are needed.
+ * 2. Renewals go in batches, up to {@link MAX_BATCHES_IN_FLIGHT} at a time.
  * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
  *    renewals if the leader takes no batches. Their callers take turns. While the leader answers, a renewal that waits
  *    for its turn does not time out: an etcd serves a stream's renewals one by one, however long that takes.
@@ -78,6 +83,7 @@ export class LeaseForwarding {
   #link: LeaderLink;
   #window: RequestWindow;
   #batchesInFlight = 0;
+  #hasLastBatchFailed = false;
   /** The leader has answered a single request since the last check. */
   #hasAdvanced = false;
   #cancelCollecting: (() => void) | undefined;
@@ -128,6 +134,7 @@ export class LeaseForwarding {
     this.#link = new LeaderLink(this.#dependencies);
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#batchesInFlight = 0;
+    this.#hasLastBatchFailed = false;
     for (const request of this.#takeAll()) this.#enqueue(request);
     // Send later, because Raft is still processing its current step.
     if (this.#requests.size > 0) scope.setImmediate(() => this.#send());
@@ -212,6 +219,7 @@ export class LeaseForwarding {
     this.#cancelCollecting = undefined;
     const urls = this.#leaderUrls;
     while (urls !== undefined && this.#forBatches.length > 0) {
+      if (this.#batchesInFlight >= MAX_BATCHES_IN_FLIGHT) return;
       const batch: Request[] = [];
       while (batch.length < MAX_BATCH.value) {
         const request = this.#take(this.#forBatches);
@@ -219,6 +227,8 @@ export class LeaseForwarding {
         batch.push(request);
       }
       if (batch.length > 0) void this.#sendBatch(urls, batch);
+      // Otherwise a leader that refuses connections would be dialed for every queued batch, at each check.
+      if (this.#hasLastBatchFailed) return;
     }
   }
 
@@ -230,7 +240,8 @@ export class LeaseForwarding {
     if (link !== this.#link) return;
     this.#batchesInFlight--;
     for (const [place, request] of batch.entries()) this.#settle(request, outcomes[place]);
-    this.#send();
+    this.#hasLastBatchFailed = outcomes[0] === 'failed';
+    if (!this.#hasLastBatchFailed) this.#send();
   }
 
   async #sendAlone(urls: readonly string[], request: Request): Promise<void> {
