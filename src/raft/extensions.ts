@@ -10,7 +10,7 @@
  * | heartbeat | `logTerm` | The term in which the leader honours stamps | 0.5.0 |
  * | heartbeat | `index` | The leader's commit index, which may be beyond the follower's log | 0.5.0 |
  * | heartbeat response | `commit` | A receipt | 0.5.0 |
- * | heartbeat response | `reject` | Reserved: 0.5.0 sets it when it gets no entries | |
+ * | heartbeat response | `reject` | The sender gets no entries, but could store them. Used only where reports are missing | 0.5.0 |
  * | heartbeat and its response | `entries` | One entry with a report, which Raft does not read | 0.6.0 |
  * | append response of the leader | all | An announcement | 0.4.0 |
  * | second read response | `index` | A lower index for the same read | 0.4.0 |
@@ -23,6 +23,7 @@ export const readerTermOf = ({ logTerm }: Message): number => logTerm;
 export const stampTermOf = ({ logTerm }: Message): number => logTerm;
 export const leaderCommitOf = ({ index }: Message): number => index;
 export const receiptOf = ({ commit }: Message): number => commit;
+export const saysStarved = ({ reject }: Message): boolean => reject;
 export const reportOf = ({ entries }: Message): Uint8Array | undefined => entries[0]?.data;
 
 export function heartbeat(
@@ -55,4 +56,8 @@ export function forwarded(
 export function withReport(message: Message, data: Uint8Array): Message {
   const entries = [{ type: EntryType.normal, term: 0, index: 0, data }];
   return createMessage({ ...message, entries });
+}
+
+export function withStarvedFlag(response: Message): Message {
+  return createMessage({ ...response, reject: true });
 }

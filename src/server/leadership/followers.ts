@@ -17,6 +17,8 @@ interface Follower {
   report: MemberHealth | undefined;
   /** Since this tick its responses have come without a report. */
   unreportedSinceTick: number;
+  /** It runs 0.5.0, and says that it gets no entries while the leader's disk hangs. */
+  waitsForDisk: boolean;
   silentTicks: number;
   partialBytes: number;
   readonly acknowledgement: Wait;
@@ -43,10 +45,11 @@ export class Followers {
   }
 
   /** A member has answered a heartbeat. */
-  heard(id: NodeId, report: MemberHealth | undefined): void {
+  heard(id: NodeId, report: MemberHealth | undefined, waitsForDisk: boolean): void {
     const follower = this.#followers.get(id);
     if (follower === undefined) return;
     follower.silentTicks = 0;
+    follower.waitsForDisk = waitsForDisk;
     follower.unreportedSinceTick = report
       ? Infinity
       : Math.min(follower.unreportedSinceTick, this.#ticks);
@@ -82,6 +85,7 @@ export class Followers {
     const follower = this.#followers.get(id) ?? {
       report: undefined,
       unreportedSinceTick: Infinity,
+      waitsForDisk: false,
       silentTicks: Infinity,
       partialBytes,
       acknowledgement: new Wait(),
@@ -108,7 +112,8 @@ export class Followers {
     follower.isLinkBroken = isLinkBroken;
     follower.isInDoubt = isMissed || isLinkBroken;
     if (!isHeard) return { ...assume(member, false), isLinkBroken };
-    const isStarved = mayBeStarved && (report !== undefined || isLinkBroken);
+    const isStarved =
+      follower.waitsForDisk || (mayBeStarved && (report !== undefined || isLinkBroken));
     const laggingOrCurrent = lags ? Intake.LAGGING : Intake.CURRENT;
     const known = report ?? {
       ...assume(member, true),

@@ -15,7 +15,9 @@ import {
   NO_NODE,
   type NodeId,
   reportOf,
+  saysStarved,
   withReport,
+  withStarvedFlag,
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { PeerLink } from '../peer-link.js';
@@ -200,6 +202,7 @@ export class Health {
 
   /** Call it with each heartbeat and heartbeat response that is about to be sent. */
   sending(message: Message): Message {
+    if (this.#isStarvedUnreported && this.#isProvenToStore) return withStarvedFlag(message);
     if (this.#due.size === 0 || !this.#due.delete(message.to)) return message;
     if (message.type === MessageType.heartbeat) return withReport(message, this.#encodedReport);
     return withReport(message, HealthReport.encode({ members: [this.#own()] }));
@@ -211,8 +214,11 @@ export class Health {
     if (term < this.#dependencies.driver.node.term) return;
     this.#noteTerm(term);
     const report = decodeReport(message);
-    if (type === MessageType.heartbeatResponse) this.#followers.heard(from, report?.members[0]);
-    else if (report !== undefined) {
+    if (type === MessageType.heartbeatResponse) {
+      // 0.5.0 also sets the flag while a snapshot arrives, so it counts only if this member's disk may be the cause.
+      const waitsForDisk = saysStarved(message) && this.#dependencies.disk.health.diskHangs;
+      this.#followers.heard(from, report?.members[0], waitsForDisk);
+    } else if (report !== undefined) {
       this.#report = report;
       this.#due.add(from);
       if (report.asksForTests) this.test();
@@ -295,8 +301,8 @@ export class Health {
     const { cluster, driver, disk, space } = this.#dependencies;
     const { isLeader, leader } = driver.node;
     const mayHaveRecovered = disk.health.wal === WalSpeed.TOO_SLOW && leader !== NO_NODE;
-    if ((this.#walTestingTicks > 0 || mayHaveRecovered) && space.roomState !== 'full')
-      disk.testWal();
+    const needsTest = this.#walTestingTicks > 0 || mayHaveRecovered || this.#isStarvedUnreported;
+    if (needsTest && space.roomState !== 'full') disk.testWal();
     const isInDoubt = ({ id }: Member): boolean => {
       if (isLeader) return this.#followers.isInDoubt(id) && this.#isConnected(id);
       // A follower tests its connected peers, but the leader only if it is not connected. Entries show whether the
@@ -351,6 +357,18 @@ export class Health {
 
   get #isStarved(): boolean {
     return this.#starvedTicks > this.#patienceTicks;
+  }
+
+  /** A leader of 0.5.0 reads no reports. If its disk hangs, it gives way to a starved follower only for a flag. */
+  get #isStarvedUnreported(): boolean {
+    return this.#isStarved && this.lacksReports && this.#hasLeader;
+  }
+
+  /** Without this proof, a leader that gives way could leave the cluster without one. */
+  get #isProvenToStore(): boolean {
+    const { disk, space } = this.#dependencies;
+    const { wal, diskHangs } = disk.health;
+    return wal === WalSpeed.QUICK && !diskHangs && space.roomState !== 'full';
   }
 
   /**
