@@ -57,10 +57,10 @@ export const pathsInPlace = (name: string, home: string, base: string): Paths =>
 export function ownVariables(identity: Identity, dataDirectory: string): Variables {
   const { name, peerUrls, clientUrl, cluster, state } = identity;
   const forClients = listenUrlOf(clientUrl);
-  const { protocol, hostname, port } = new URL(forClients);
+  const { hostname } = new URL(forClients);
   // Commands on the member's own machine connect through loopback.
   const hasLoopback = isLoopback(hostname) || hostname === '0.0.0.0';
-  const loopback = hasLoopback ? [] : [`${protocol}//127.0.0.1:${port}`];
+  const loopback = hasLoopback ? [] : [withHost(forClients, '127.0.0.1')];
   return {
     ETCD_NAME: name,
     ETCD_DATA_DIR: dataDirectory,
@@ -77,8 +77,11 @@ export function ownVariables(identity: Identity, dataDirectory: string): Variabl
 function listenUrlOf(url: string): string {
   const { hostname } = new URL(url);
   const isAddress = hostname === 'localhost' || isIP(hostname.replace(/^\[|\]$/g, '')) !== 0;
-  return isAddress ? url : url.replace(/(?<=:\/\/)[^:]+/, '0.0.0.0');
+  return isAddress ? url : withHost(url, '0.0.0.0');
 }
+
+/** `URL` would drop the ports 80 and 443. */
+const withHost = (url: string, host: string): string => url.replace(/(?<=:\/\/).*(?=:)/, host);
 
 /** `prefix` is `ETCD_` for the client port, and `ETCD_PEER_` for the peer port. */
 export const tlsVariables = (prefix: string, directory: string): Variables => ({

@@ -60,6 +60,16 @@ test('members that share a machine get their own ports, certificates and data', 
   }
 });
 
+test("a client port that is its scheme's default is also served on loopback", async (t) => {
+  const certs = new Certs(t);
+  await certs.run('create m1=[fd00::1]:444');
+  const { listenClientUrls } = await configOf(variablesIn(certs.path('m1/etcd.env')));
+  assert.deepEqual(listenClientUrls.map(({ text }) => text).sort(), [
+    'https://127.0.0.1:443',
+    'https://[fd00::1]:443',
+  ]);
+});
+
 test('an edited file stays, and the others follow a corrected line', async (t) => {
   const certs = new Certs(t);
   await certs.run('create m1=10.0.0.1 m2=10.0.0.22');
