@@ -27,10 +27,13 @@ export function variableName(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Hides passwords and tokens in the log, and a key that was given in place of its path. */
+/** Whether a key was given in place of its path. */
+export const isKey = (flagName: string, value: string): boolean =>
+  flagName.endsWith('key-file') && /PRIVATE KEY|^\s*[0-9a-f]{64}\s*$/i.test(value);
+
+/** Hides passwords, tokens and keys in the log. */
 function loggable(flagName: string, value: string): string {
-  const isKey = flagName.endsWith('key-file') && /PRIVATE KEY|^\s*[0-9a-f]{64}\s*$/i.test(value);
-  return isKey || /password|user$|token$/.test(flagName) ? '***' : value;
+  return isKey(flagName, value) || /password|user$|token$/.test(flagName) ? '***' : value;
 }
 
 /** A feature's details come last, when it is known whether the feature is in use. */

@@ -1,7 +1,7 @@
 /** A member's settings as variables, from which `member add` writes those of a new member. */
 import { formatDuration } from '../base/go/duration.js';
 import type { MemberVariables } from './config.js';
-import { type Environment, variableName } from './environment.js';
+import { type Environment, isKey, variableName } from './environment.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues } from './flags.js';
 
 /** Flags that say how this member came into its cluster. A new member needs none of them. */
@@ -46,7 +46,7 @@ export function memberVariables(values: FlagValues, environment: Environment): M
   for (const name of FLAG_NAMES) {
     const text = textOf(name, values[name]);
     if (OF_THE_START.test(name) || text === textOf(name, FLAG_TABLE[name].defaultValue)) continue;
-    add(variableName(name), text, !OWN.has(name));
+    add(variableName(name), text, !OWN.has(name) && !isKey(name, text));
   }
   if ([values['backup-url'], values['witness-url']].some((url) => /^s3:/i.test(url))) {
     for (const [variable, text] of Object.entries(environment)) {

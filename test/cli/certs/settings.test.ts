@@ -173,6 +173,14 @@ test('it reports no secret, nothing of its own, and nothing that acts at a start
   });
 });
 
+test('nor a key that was given in place of its path', async () => {
+  const keys = {
+    ETCD_PEER_KEY_FILE: '-----BEGIN PRIVATE KEY-----\nsecret',
+    ETCD_BACKUP_ENCRYPTION_KEY_FILE: 'a1'.repeat(32),
+  };
+  assert.deepEqual((await configOf(keys)).variables, { shared: {}, withheld: Object.keys(keys) });
+});
+
 test('a new flag whose name suggests a secret or an address must be judged in config/variables.ts', () => {
   const suspects = FLAG_NAMES.map(variableName).filter(
     (name) =>
