@@ -4,13 +4,14 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { settingsText } from '../../src/cli/certs/settings.js';
-import { variablesIn } from '../cli/certs/run.js';
+import { Certs, variablesIn } from '../cli/certs/run.js';
 import { proxyFor } from '../proxy/support/start-proxy.js';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePortPair } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 
 const KVORUM = join(repositoryRoot, 'bin', 'kvorum');
@@ -54,6 +55,32 @@ test('a replacement starts from its file alone, and agrees with the others', asy
   assert.match(log, /"quota-backend-bytes":3000000000/);
   assert.equal(variablesIn(file).ETCD_BACKUP_URL, `file://${directory}/the backup`);
   assert.doesNotMatch(log, /is outdated|unrecognized/);
+});
+
+test('a joiner asks clients for a certificate only if the others do', async (t) => {
+  const certs = new Certs(t);
+  const [port, newPort] = [await freePortPair(), await freePortPair()];
+  await certs.run(`create a=127.0.0.1:${port + 1}`);
+  await certs.run('create b=127.0.0.1');
+  const [own, file] = [certs.path('a/etcd.env'), certs.path('b/etcd.env')];
+  const demands = /^ETCD_(?:TRUSTED_CA_FILE|CLIENT_CERT_AUTH)=.*/gm;
+  writeFileSync(own, readFileSync(own, 'utf8').replace(demands, ''));
+  const ask = (at: number, ...words: string[]) =>
+    kvorum(
+      { clientAddress: `https://127.0.0.1:${at}` },
+      `--cacert=${certs.path('ca.crt')}`,
+      ...words,
+    );
+  const start = (settings: string, at: number) => {
+    startFrom(t, settings);
+    const read = () => ask(at, 'get', 'key', '--consistency=s');
+    return waitUntil('a read without a certificate', async () => (await read()).exitCode === 0);
+  };
+  await start(own, port);
+  const urls = `--peer-urls=https://127.0.0.1:${newPort + 1}`;
+  await ask(port, 'member', 'add', 'b', '--learner', urls, `--settings-file=${file}`);
+  assert.equal(variablesIn(file).ETCD_CERT_FILE, certs.path('b/tls.crt'));
+  await start(file, newPort);
 });
 
 test('a file for another machine', async (t) => {

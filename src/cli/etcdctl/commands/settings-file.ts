@@ -133,8 +133,14 @@ function settingsOf(
   const hasCertificate = basename(home) === name && isPresent(join(home, 'tls.crt'));
   const base = hasCertificate ? join(home, '..', '..') : home;
   const paths = hasOwnMachine ? SERVICE_PATHS : pathsInPlace(name, home, base);
+  // Only the files that the source has too: a trusted CA makes a port demand certificates.
+  const reported = [...source.variables.map((each) => each.name), ...source.withheld];
+  const isUsed = ([variable]: [string, string]): boolean =>
+    source.name === '' || reported.includes(variable);
   const tlsOf = (prefix: string, url = ''): Variables =>
-    hasCertificate && url.startsWith('https:') ? tlsVariables(prefix, paths.tlsDirectory) : {};
+    hasCertificate && url.startsWith('https:')
+      ? Object.fromEntries(Object.entries(tlsVariables(prefix, paths.tlsDirectory)).filter(isUsed))
+      : {};
   const own = {
     ...ownVariables(identity, paths.dataDirectory),
     ...tlsOf('ETCD_', identity.clientUrl),
