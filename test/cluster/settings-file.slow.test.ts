@@ -4,6 +4,8 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { settingsText } from '../../src/cli/certs/settings.js';
+import { loadConfig } from '../../src/config/index.js';
+import { startServer } from '../../src/embed/index.js';
 import { Certs, variablesIn } from '../cli/certs/run.js';
 import { proxyFor } from '../proxy/support/start-proxy.js';
 import { RunningCommand, runCommand } from '../support/command.js';
@@ -81,6 +83,37 @@ test('a joiner asks clients for a certificate only if the others do', async (t) 
   await ask(port, 'member', 'add', 'b', '--learner', urls, `--settings-file=${file}`);
   assert.equal(variablesIn(file).ETCD_CERT_FILE, certs.path('b/tls.crt'));
   await start(file, newPort);
+});
+
+test('a member that does not report its settings', async (t) => {
+  const port = await freePortPair();
+  const [clientAddress, peerUrl] = [`127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
+  const request = await loadConfig([], {
+    ETCD_DATA_DIR: temporaryDirectory(t),
+    ETCD_NAME: 'a',
+    ETCD_LISTEN_PEER_URLS: peerUrl,
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrl,
+    ETCD_LISTEN_CLIENT_URLS: `http://${clientAddress}`,
+    ETCD_ADVERTISE_CLIENT_URLS: `http://${clientAddress}`,
+  });
+  assert.ok(request.action === 'start');
+  const { variables: _, ...config } = request.config;
+  const server = await startServer(config);
+  t.after(() => server.stop());
+  const certs = new Certs(t);
+  await certs.run('create new=127.0.0.1');
+  const file = certs.path('new/etcd.env');
+  const urls = `--peer-urls=https://127.0.0.1:${(await freePortPair()) + 1}`;
+  const add = ['member', 'add', 'old', '--learner', urls, `--settings-file=${file}`];
+  const { stderr } = await kvorum({ clientAddress }, ...add);
+
+  await t.test('the certificate beside the file is used, also under a name that is kept', () => {
+    assert.equal(variablesIn(file).ETCD_PEER_CERT_FILE, certs.path('new/tls.crt'));
+  });
+
+  await t.test('the note says which settings are guessed', () => {
+    assert.match(stderr, /does not report its settings.*TLS and compaction/);
+  });
 });
 
 test('a file for another machine', async (t) => {

@@ -1,5 +1,5 @@
 /** `--settings-file`: the complete settings of a member that joins, from those of a running one. */
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { escapeInvisible } from '../../../base/invisible.js';
 import { reasonOf } from '../../../base/system-errors.js';
 import type { Member } from '../../../proto/generated/etcdserverpb.js';
@@ -130,7 +130,7 @@ function settingsOf(
   const hasOwnMachine =
     !isLoopback(host) && !others.some(({ peerUrls }) => peerUrls.map(hostOf).includes(host));
   const home = dirname(path);
-  const hasCertificate = basename(home) === name && isPresent(join(home, 'tls.crt'));
+  const hasCertificate = isPresent(join(home, 'tls.crt'));
   const base = hasCertificate ? join(home, '..', '..') : home;
   const paths = hasOwnMachine ? SERVICE_PATHS : pathsInPlace(name, home, base);
   // Only the files that the source has too: a trusted CA makes a port demand certificates.
@@ -148,7 +148,7 @@ function settingsOf(
   };
   if (source.name === '') {
     const note =
-      'The member that answered does not report its settings. Add those that the members share, such as ETCD_BACKUP_URL';
+      'The member that answered does not report its settings. Add those that the members share, such as ETCD_BACKUP_URL, and make TLS and compaction the same as theirs';
     return { variables: { ...own, ...(hasCertificate ? FIRST_SETTINGS : {}) }, notes: [note] };
   }
   const isNeeded = (variable: string): boolean =>
