@@ -116,6 +116,13 @@ test('a member that does not report its settings', async (t) => {
   });
 });
 
+test('a replacement that was killed after the removal says how to go on', async (t) => {
+  const first = await startMember(t);
+  const urls = `--peer-urls=http://127.0.0.1:${(await freePortPair()) + 1}`;
+  const { stderr } = await kvorum(first, 'member', 'replace', 'removed', urls);
+  assert.ok(stderr.includes(`"member add removed --auto-promote ${urls}"`), stderr);
+});
+
 test('a file for another machine', async (t) => {
   const directory = temporaryDirectory(t);
   const first = await startMember(t, {

@@ -22,6 +22,9 @@ const hexId = ({ id }: Pick<Member, 'id'>): string => id.toString(16);
 const isLearnerAt = ({ isLearner, peerUrls: known }: Member, urls: readonly string[]): boolean =>
   isLearner && known.some((url) => urls.includes(url));
 
+const addCommand = (name: string, urls: readonly string[]): string =>
+  `member add ${name} --auto-promote --peer-urls=${urls.join(',')}`;
+
 /**
  * Determines the member to be replaced. A removal cannot be undone, so this first checks everything that
  * would prevent the new member from joining.
@@ -39,8 +42,10 @@ function lostMember(text: string, urls: readonly string[], members: readonly Mem
   const called = members.filter((member) => member.name === text || hexId(member) === text);
   const [lost] = called;
   if (lost === undefined || called.length > 1) {
+    // An earlier run may have been killed between its two changes.
+    const ifRemoved = `; if it is removed already, use "${addCommand(text, urls)}"`;
     throw badArguments(
-      `${called.length} members have the name ${text}: use an ID from "member list"`,
+      `${called.length} members have the name ${text}: use an ID from "member list"${lost ? '' : ifRemoved}`,
     );
   }
   const others = members.filter((member) => member !== lost);
@@ -106,10 +111,9 @@ async function addReplacement(
       addAndShow(session, connection, { name, urls, isLearner: true }),
     );
   } catch (error) {
-    const command = `member add ${name} --auto-promote --peer-urls=${urls.join(',')}`;
     throw new CommandError(
       EXIT.error,
-      `${errorText(error)}: the old member is removed, but the new one is not added yet: use "${command}"`,
+      `${errorText(error)}: the old member is removed, but the new one is not added yet: use "${addCommand(name, urls)}"`,
     );
   }
 }
