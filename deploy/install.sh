@@ -28,7 +28,7 @@ If it never has, run 'systemctl disable --now etcd' there, move $file aside, and
   sync /etc/etcd/tls/* /etc/default/etcd.part
   mv /etc/default/etcd.part /etc/default/etcd
   cp /usr/local/lib/node_modules/kvorum/deploy/etcd.service /etc/systemd/system/
-  systemctl reenable --quiet etcd 2> /dev/null
+  refusal=$(systemctl reenable etcd 2>&1) || fail "$host: $refusal"
   # The first member of a cluster waits for the others, so the start cannot be awaited.
   systemctl start --no-block etcd
   waited=0

@@ -118,3 +118,18 @@ test("install.sh gives the key to no user of the machine who has the operator's 
   );
   assert.equal(stdout, `${process.getuid?.()}\n`, stderr);
 });
+
+test('install.sh says why systemd refuses the unit', async (t) => {
+  // With only these programs on the PATH, nothing is installed.
+  const directory = temporaryDirectory(t);
+  const write = (name: string, text = ''): void =>
+    writeFileSync(join(directory, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+  for (const name of ['cmp', 'npm', 'id', 'install', 'sync', 'mv', 'cp']) write(name);
+  write('systemctl', 'echo Unit is masked. >&2; exit 1');
+  const { exitCode, stderr } = await runCommand(
+    join(repositoryRoot, 'deploy', 'install.sh'),
+    ['--on-the-machine', 'machine'],
+    { environment: { PATH: directory } },
+  );
+  assert.deepEqual([exitCode, stderr], [1, 'machine: Unit is masked.\n']);
+});
