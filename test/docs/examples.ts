@@ -45,7 +45,9 @@ function stepsOf(text: string): Step[] {
   const steps: { command: string; expected: string[] | undefined }[] = [];
   let current: (typeof steps)[number] | undefined;
   // A here-document belongs to its command.
-  for (const [line] of text.replaceAll('\\\n', ' ').matchAll(/^.*<<END\n[\s\S]*?^END$|^.*$/gm)) {
+  for (const [line] of text
+    .replaceAll('\\\n', ' ')
+    .matchAll(/^.*<<'?END'?\n[\s\S]*?^END$|^.*$/gm)) {
     if (line === '') current = undefined;
     else if (!line.startsWith('#')) {
       current = { command: line.replace(/\s+#.*$/, ''), expected: undefined };
