@@ -131,7 +131,9 @@ function settingsOf(
     !isLoopback(host) && !others.some(({ peerUrls }) => peerUrls.map(hostOf).includes(host));
   const home = dirname(path);
   const hasCertificate = isPresent(join(home, 'tls.crt'));
-  const base = hasCertificate ? join(home, '..', '..') : home;
+  // As with `certs create`, the data goes beside the directory of the CA.
+  const base =
+    hasCertificate && isPresent(join(home, '..', 'ca.crt')) ? join(home, '..', '..') : home;
   const paths = hasOwnMachine ? SERVICE_PATHS : pathsInPlace(name, home, base);
   // Only the files that the source has too: a trusted CA makes a port demand certificates.
   const reported = [...source.variables.map((each) => each.name), ...source.withheld];
