@@ -3,14 +3,7 @@ import { join, resolve } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
 import { filesOf } from './files.js';
 import type { Holder } from './holders.js';
-import {
-  clientUrlOf,
-  hasOwnMachine,
-  type Members,
-  type Place,
-  peerUrlOf,
-  settingsFileOf,
-} from './members.js';
+import { clientUrlOf, type Members, type Place, peerUrlOf, settingsFileOf } from './members.js';
 import { isLoopback, SERVICE_PATHS, SETTINGS_FILE, withSlashes } from './settings.js';
 
 export interface Setting {
@@ -31,16 +24,16 @@ const CAVEATS = {
 export function instructions(
   setting: Setting,
   holders: readonly Holder[],
-  { initial, joining, renewed, doubt }: Members,
+  { initial, joining, alone, renewed, doubt }: Members,
 ): string[] {
   const { directory } = setting;
-  const elsewhere = initial.filter((place) => hasOwnMachine(place, initial));
+  const elsewhere = initial.filter((place) => alone.includes(place));
   return [
     ...renewed.map(({ name }) => forRenewed(filesOf(directory, name).certFile)),
     ...(doubt === undefined ? [] : [CAVEATS[doubt]]),
     ...(elsewhere.length === 0 ? [] : [forOwnMachines(directory, elsewhere)]),
     ...initial.flatMap((place) => (elsewhere.includes(place) ? [] : inPlace(setting, place))),
-    ...joining.map((place) => forJoining(setting, place, joining)),
+    ...joining.map((place) => forJoining(setting, place, alone.includes(place))),
     ...holders
       .filter(({ kind }) => kind !== 'member')
       .map(({ name }) => forClient(directory, name, initial)),
@@ -88,16 +81,14 @@ function inPlace({ directory, program }: Setting, { name, host }: Place): string
   return `To start ${name}${where}:\n${start}`;
 }
 
-function forJoining(setting: Setting, place: Place, all: readonly Place[]): string {
+function forJoining(setting: Setting, place: Place, isAlone: boolean): string {
   const { directory, program } = setting;
   const { name } = place;
   const add = portableLine(
     ...['member', 'add', name, '--learner', `--peer-urls=${peerUrlOf(place)}`],
     `--settings-file=${settingsFileOf(directory, name)}`,
   );
-  const start = hasOwnMachine(place, all)
-    ? forOwnMachines(directory, [place])
-    : inPlace(setting, place);
+  const start = isAlone ? forOwnMachines(directory, [place]) : inPlace(setting, place);
   return [
     `To add ${name} to the cluster and write its settings, run:`,
     `  ${program} ${add}`,

@@ -36,8 +36,17 @@ export const clientUrlOf = ({ host, peerPort }: Place): string => urlOf(host, pe
 export const settingsFileOf = (directory: string, name: string): string =>
   join(directory, name, SETTINGS_FILE);
 
-export const hasOwnMachine = (place: Place, all: readonly Place[]): boolean =>
+const hasOwnMachine = (place: Place, all: readonly Place[]): boolean =>
   !isLoopback(place.host) && all.every((other) => other === place || other.host !== place.host);
+
+/** Whether the settings of an earlier member have another peer port on the host of `place`. */
+function hasNeighbour(directory: string, place: Place, earlier: readonly string[]): boolean {
+  const own = `ETCD_INITIAL_ADVERTISE_PEER_URLS=${peerUrlOf(place)}`;
+  const onHost = own.replace(/\d+$/, '');
+  return earlier
+    .flatMap((name) => readSettings(settingsFileOf(directory, name))?.lines ?? [])
+    .some((line) => line.startsWith(onHost) && line !== own);
+}
 
 /** What the directory had before this run. */
 export interface Before {
@@ -51,6 +60,8 @@ export interface Members {
   /** All members of a new cluster, or none. */
   readonly initial: readonly Place[];
   readonly joining: readonly Place[];
+  /** Those that get the service's paths, because no other member is known on their machine. */
+  readonly alone: readonly Place[];
   readonly renewed: readonly Place[];
   /**
    * Set if the command line names all members that have a certificate, so that it may mean a new cluster or an
@@ -70,7 +81,9 @@ export function sortMembers(
   { earlier, renewed }: Before,
 ): Members {
   const places = placesOf(holders);
-  if (earlier.length === 0) return { initial: places, joining: [], renewed: [], doubt: undefined };
+  const alone = places.filter((place) => hasOwnMachine(place, places));
+  const asNew = { initial: places, joining: [], alone, renewed: [] };
+  if (earlier.length === 0) return { ...asNew, doubt: undefined };
   const added = places.filter(({ name }) => !earlier.includes(name));
   const changed = places.filter(({ name }) => renewed.includes(name));
   const isRepeated = added.length + changed.length === 0;
@@ -79,12 +92,14 @@ export function sortMembers(
   const mayBeNew = earlier.every(
     (old) => places.some(({ name }) => name === old) && !hasJoined(old),
   );
-  if (isRepeated && mayBeNew) {
-    return { initial: places, joining: [], renewed: [], doubt: 'may-have-run' };
-  }
+  if (isRepeated && mayBeNew) return { ...asNew, doubt: 'may-have-run' };
+  const joining = isRepeated ? places : added;
   return {
     initial: [],
-    joining: isRepeated ? places : added,
+    joining,
+    alone: joining.filter(
+      (place) => hasOwnMachine(place, joining) && !hasNeighbour(directory, place, earlier),
+    ),
     renewed: changed,
     doubt: mayBeNew ? 'may-be-new' : undefined,
   };

@@ -188,6 +188,14 @@ test('a second run keeps what exists, and adds members and addresses', async (t)
   check(certs, 'm1');
 });
 
+test('the steps for a later member leave the service of another on its machine alone', async (t) => {
+  const certs = new Certs(t);
+  await certs.run('create m1=10.0.0.1');
+  assert.doesNotMatch(await certs.run('create m2=10.0.0.1:2390'), /\/etc\//);
+  // With the same port, it can only be a replacement.
+  assert.match(await certs.run('create m3=10.0.0.1'), /etcd.env \/etc\/default\/etcd/);
+});
+
 test('a line that has grown or changed creates no second cluster', async (t) => {
   const certs = new Certs(t);
   await certs.run('create m1=10.0.0.1');
