@@ -177,6 +177,11 @@ export class PeerLink {
     return (this.#transport.statistics(id)?.partialBytes ?? 0) + (this.#snapshotBytes.get(id) ?? 0);
   }
 
+  /** Whether a snapshot is on its way to that member, as opposed to waiting for the disk. */
+  isSendingSnapshotTo(id: NodeId): boolean {
+    return this.#outgoing.isSendingTo(id);
+  }
+
   /** Whether this member is writing a received snapshot, as opposed to waiting for its next piece. */
   get isStoringSnapshot(): boolean {
     return this.#storingCount > 0;

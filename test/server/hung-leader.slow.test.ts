@@ -132,46 +132,61 @@ trap(
   },
 );
 
+async function hangDuringSnapshot(scene: Scene): Promise<void> {
+  const { cluster, leader, follower, third, load } = scene;
+  const { sendSnapshot } = SimTransport.prototype;
+  let isOnItsWay = false;
+  // 30 pieces take 6 s.
+  async function* inPieces(database: AsyncIterable<Uint8Array>) {
+    const parts: Buffer[] = [];
+    for await (const part of database) parts.push(Buffer.from(part));
+    const whole = Buffer.concat(parts);
+    const pieceBytes = Math.ceil(whole.length / 30);
+    for (let at = 0; at < whole.length; at += pieceBytes) yield whole.subarray(at, at + pieceBytes);
+  }
+  const delayMs = cluster.network.delayMs.bind(cluster.network);
+  cluster.network.delayMs = (way) => (way.endsWith('snapshot') ? 200 : delayMs(way));
+  const takeOut = instead(SimTransport.prototype, 'sendSnapshot', {
+    value(this: SimTransport, snapshot: Parameters<typeof sendSnapshot>[0]) {
+      isOnItsWay = true;
+      sendSnapshot.call(this, { ...snapshot, database: inPieces(snapshot.database) });
+    },
+  })();
+  try {
+    follower.kill();
+    await load(3000, () => [third]);
+    follower.start();
+    await cluster.until(() => isOnItsWay);
+    await hangLeader(scene);
+    await cluster.run(4000);
+    assert.ok(serverOf(leader).isLeader);
+    await cluster.until(() => !serverOf(leader).isLeader);
+    assert.ok((await load(1000, () => [third])).longestMs < 500);
+  } finally {
+    takeOut();
+  }
+}
+
 trap(
   'it lets a snapshot arrive that is on its way',
   { 'it gives way at once': instead(PeerLink.prototype, 'partialBytesFrom', { value: () => 0 }) },
-  async () => {
-    const scene = await start(SHORT_LOG);
-    const { cluster, leader, follower, third, load } = scene;
-    const { sendSnapshot } = SimTransport.prototype;
-    let isOnItsWay = false;
-    // 30 pieces take 6 s.
-    async function* inPieces(database: AsyncIterable<Uint8Array>) {
-      const parts: Buffer[] = [];
-      for await (const part of database) parts.push(Buffer.from(part));
-      const whole = Buffer.concat(parts);
-      const pieceBytes = Math.ceil(whole.length / 30);
-      for (let at = 0; at < whole.length; at += pieceBytes)
-        yield whole.subarray(at, at + pieceBytes);
-    }
-    const delayMs = cluster.network.delayMs.bind(cluster.network);
-    cluster.network.delayMs = (way) => (way.endsWith('snapshot') ? 200 : delayMs(way));
-    const takeOut = instead(SimTransport.prototype, 'sendSnapshot', {
-      value(this: SimTransport, snapshot: Parameters<typeof sendSnapshot>[0]) {
-        isOnItsWay = true;
-        sendSnapshot.call(this, { ...snapshot, database: inPieces(snapshot.database) });
-      },
-    })();
-    try {
-      follower.kill();
-      await load(3000, () => [third]);
-      follower.start();
-      await cluster.until(() => isOnItsWay);
-      await hangLeader(scene);
-      await cluster.run(4000);
-      assert.ok(serverOf(leader).isLeader);
-      await cluster.until(() => !serverOf(leader).isLeader);
-      assert.ok((await load(1000, () => [third])).longestMs < 500);
-    } finally {
-      takeOut();
-    }
-  },
+  async () => hangDuringSnapshot(await start(SHORT_LOG)),
 );
+
+test('it lets a snapshot arrive at a kvorum 0.5.0, which says meanwhile that it gets no entries', async (context) => {
+  const scene = await start(SHORT_LOG);
+  const { memberId } = serverOf(scene.follower);
+  const { sending } = Health.prototype;
+  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
+    if (message.from !== memberId) return sending.call(this, message);
+    const node = scene.follower.server?.raft.driver.node;
+    return {
+      ...message,
+      reject: node !== undefined && node.committedIndex < node.knownCommitIndex,
+    };
+  });
+  await hangDuringSnapshot(scene);
+});
 
 test('it gives way if the snapshot breaks on its way, and its files cannot be removed', async (context) => {
   const scene = await start(SHORT_LOG);

@@ -50,7 +50,10 @@ export interface HealthDependencies {
     RaftDriver,
     'node' | 'durable' | 'lastTerm' | 'leaderHeardMs' | 'mayCampaign' | 'hasWaitingAppends'
   >;
-  readonly peers: Pick<PeerLink, 'activeSinceMs' | 'partialBytesFrom' | 'isStoringSnapshot'>;
+  readonly peers: Pick<
+    PeerLink,
+    'activeSinceMs' | 'partialBytesFrom' | 'isStoringSnapshot' | 'isSendingSnapshotTo'
+  >;
   readonly queries: Pick<ClusterQueries, 'testLink'>;
   readonly disk: Pick<DiskMonitor, 'health' | 'testWal'>;
   readonly space: Pick<SpaceMonitor, 'roomState'>;
@@ -202,9 +205,11 @@ export class Health {
 
   /** Call it with each heartbeat and heartbeat response that is about to be sent. */
   sending(message: Message): Message {
-    if (this.#isStarvedUnreported && this.#isProvenToStore) return withStarvedFlag(message);
+    const isResponse = message.type === MessageType.heartbeatResponse;
+    if (isResponse && this.#isStarvedUnreported && this.#isProvenToStore)
+      return withStarvedFlag(message);
     if (this.#due.size === 0 || !this.#due.delete(message.to)) return message;
-    if (message.type === MessageType.heartbeat) return withReport(message, this.#encodedReport);
+    if (!isResponse) return withReport(message, this.#encodedReport);
     return withReport(message, HealthReport.encode({ members: [this.#own()] }));
   }
 
@@ -215,8 +220,10 @@ export class Health {
     this.#noteTerm(term);
     const report = decodeReport(message);
     if (type === MessageType.heartbeatResponse) {
-      // 0.5.0 also sets the flag while a snapshot arrives, so it counts only if this member's disk may be the cause.
-      const waitsForDisk = saysStarved(message) && this.#dependencies.disk.health.diskHangs;
+      const { disk, peers } = this.#dependencies;
+      // 0.5.0 also sets the flag while a snapshot arrives. Giving way then would abandon that snapshot.
+      const waitsForDisk =
+        saysStarved(message) && disk.health.diskHangs && !peers.isSendingSnapshotTo(from);
       this.#followers.heard(from, report?.members[0], waitsForDisk);
     } else if (report !== undefined) {
       this.#report = report;

@@ -54,6 +54,8 @@ export class OutgoingSnapshots {
   readonly #dependencies: OutgoingSnapshotDependencies;
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
+  /** Members whose snapshot is open, and with the transport. */
+  readonly #recipients = new Set<NodeId>();
   #transfers = 0;
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
@@ -111,6 +113,10 @@ export class OutgoingSnapshots {
     return roomOf(id) > backend.knownSizeBytes;
   }
 
+  isSendingTo(id: NodeId): boolean {
+    return this.#recipients.has(id);
+  }
+
   /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */
   async whenIdle(): Promise<void> {
     await Promise.all(this.#underWay.values());
@@ -150,9 +156,11 @@ export class OutgoingSnapshots {
       try {
         const membership = await database.membership();
         const snapshot = this.#describe(database, membership, message);
+        this.#recipients.add(message.to);
         await this.#hand({ ...message, snapshot }, database);
         isStored = true;
       } finally {
+        this.#recipients.delete(message.to);
         await database.close();
       }
     } finally {
