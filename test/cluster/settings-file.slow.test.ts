@@ -123,6 +123,28 @@ test('a replacement that was killed after the removal says how to go on', async 
   assert.ok(stderr.includes(`"member add removed --auto-promote ${urls}"`), stderr);
 });
 
+test('the certificate beside a file', async (t) => {
+  const first = await startMember(t);
+  const certs = new Certs(t);
+  await certs.run('create new=127.0.0.1 --client root');
+  const written = async (name: string, file: string) => {
+    const urls = `--peer-urls=https://127.0.0.1:${(await freePortPair()) + 1}`;
+    await kvorum(first, 'member', 'add', name, '--learner', urls, `--settings-file=${file}`);
+    return variablesIn(file);
+  };
+
+  await t.test('serves an https URL, also if the others have none', async () => {
+    const variables = await written('old', certs.path('new/etcd.env'));
+    assert.equal(variables.ETCD_PEER_CERT_FILE, certs.path('new/tls.crt'));
+    // A replaced member's data may still be in old.etcd.
+    assert.match(variables.ETCD_DATA_DIR ?? '', /\/new\.etcd$/);
+  });
+
+  await t.test('is not taken from a client', async () => {
+    assert.equal((await written('b', certs.path('root/b.env'))).ETCD_PEER_CERT_FILE, undefined);
+  });
+});
+
 test('a file for another machine', async (t) => {
   const directory = temporaryDirectory(t);
   const first = await startMember(t, {

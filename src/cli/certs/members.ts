@@ -2,6 +2,7 @@
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { unquoted } from '../../base/unquoted.js';
+import { hasCode } from '../../storage/disk.js';
 import type { Holder } from './holders.js';
 import {
   FIRST_SETTINGS,
@@ -39,12 +40,22 @@ export const settingsFileOf = (directory: string, name: string): string =>
 const hasOwnMachine = (place: Place, all: readonly Place[]): boolean =>
   !isLoopback(place.host) && all.every((other) => other === place || other.host !== place.host);
 
+/** Another member's file may have got secrets, and with them another owner. It then tells nothing. */
+function linesOf(directory: string, name: string): readonly string[] {
+  try {
+    return readSettings(settingsFileOf(directory, name))?.lines ?? [];
+  } catch (error) {
+    if (hasCode(error, 'EACCES')) return [];
+    throw error;
+  }
+}
+
 /** Whether the settings of an earlier member have another peer port on the host of `place`. */
 function hasNeighbour(directory: string, place: Place, earlier: readonly string[]): boolean {
   const own = `ETCD_INITIAL_ADVERTISE_PEER_URLS=${peerUrlOf(place)}`;
   const onHost = own.replace(/\d+$/, '');
   return earlier
-    .flatMap((name) => readSettings(settingsFileOf(directory, name))?.lines ?? [])
+    .flatMap((name) => linesOf(directory, name))
     .some((line) => line.startsWith(onHost) && line !== own);
 }
 

@@ -43,7 +43,8 @@ function lostMember(text: string, urls: readonly string[], members: readonly Mem
   const [lost] = called;
   if (lost === undefined || called.length > 1) {
     // An earlier run may have been killed between its two changes.
-    const ifRemoved = `; if it is removed already, use "${addCommand(text, urls)}"`;
+    const name = /^[\da-f]{12,16}$/.test(text) ? 'NAME' : text;
+    const ifRemoved = `; if it is removed already, use "${addCommand(name, urls)}"`;
     throw badArguments(
       `${called.length} members have the name ${text}: use an ID from "member list"${lost ? '' : ifRemoved}`,
     );

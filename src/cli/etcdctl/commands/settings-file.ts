@@ -1,5 +1,5 @@
 /** `--settings-file`: the complete settings of a member that joins, from those of a running one. */
-import { dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { escapeInvisible } from '../../../base/invisible.js';
 import { reasonOf } from '../../../base/system-errors.js';
 import type { Member } from '../../../proto/generated/etcdserverpb.js';
@@ -14,6 +14,7 @@ import {
   pathsInPlace,
   readSettings,
   SERVICE_PATHS,
+  SETTINGS_FILE,
   settingsText,
   tlsVariables,
   type Variables,
@@ -129,20 +130,26 @@ function settingsOf(
   const host = hostOf(urls[0] ?? '');
   const hasOwnMachine =
     !isLoopback(host) && !others.some(({ peerUrls }) => peerUrls.map(hostOf).includes(host));
-  const home = dirname(path);
-  const hasCertificate = isPresent(join(home, 'tls.crt'));
+  const home = dirname(resolve(path));
+  // A replacement keeps the old name, so its directory may have another. A client's has no `etcd.env`.
+  const isOwn = basename(home) === name || basename(path) === SETTINGS_FILE;
+  const hasCertificate = isOwn && isPresent(join(home, 'tls.crt'));
   // As with `certs create`, the data goes beside the directory of the CA.
-  const base =
-    hasCertificate && isPresent(join(home, '..', 'ca.crt')) ? join(home, '..', '..') : home;
-  const paths = hasOwnMachine ? SERVICE_PATHS : pathsInPlace(name, home, base);
-  // Only the files that the source has too: a trusted CA makes a port demand certificates.
+  const inPlace =
+    hasCertificate && isPresent(join(home, '..', 'ca.crt'))
+      ? pathsInPlace(basename(home), home, join(home, '..', '..'))
+      : pathsInPlace(name, home, home);
+  const paths = hasOwnMachine ? SERVICE_PATHS : inPlace;
   const reported = [...source.variables.map((each) => each.name), ...source.withheld];
-  const isUsed = ([variable]: [string, string]): boolean =>
-    source.name === '' || reported.includes(variable);
-  const tlsOf = (prefix: string, url = ''): Variables =>
-    hasCertificate && url.startsWith('https:')
-      ? Object.fromEntries(Object.entries(tlsVariables(prefix, paths.tlsDirectory)).filter(isUsed))
-      : {};
+  const tlsOf = (prefix: string, url = ''): Variables => {
+    if (!hasCertificate || !url.startsWith('https:') || reported.includes(`${prefix}AUTO_TLS`))
+      return {};
+    // A trusted CA makes a port demand certificates, so the joiner gets one only if the source has one.
+    const caFile = `${prefix}TRUSTED_CA_FILE`;
+    const hasCa = source.name === '' || reported.includes(caFile);
+    const all = Object.entries(tlsVariables(prefix, paths.tlsDirectory));
+    return Object.fromEntries(all.filter(([variable]) => hasCa || variable !== caFile));
+  };
   const own = {
     ...ownVariables(identity, paths.dataDirectory),
     ...tlsOf('ETCD_', identity.clientUrl),
