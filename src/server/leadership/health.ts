@@ -76,6 +76,8 @@ export class Health {
   readonly #dependencies: HealthDependencies;
   readonly #links: LinkTests;
   readonly #applying = new Wait();
+  /** A snapshot makes a member current for a moment, even if no entry follows. So it must stay current for this long. */
+  #catchingUpTicks = 0;
   #commits = { index: 0, stalledTicks: 0 };
   #followers: Followers;
   /** The members whose next heartbeat or response gets a report. */
@@ -191,7 +193,9 @@ export class Health {
     const { driver, backend, scope } = this.#dependencies;
     const { node } = driver;
     this.#noteTerm();
-    this.#applying.tick(backend.consistentIndex, node.knownCommitIndex);
+    const waitedTicks = this.#applying.tick(backend.consistentIndex, node.knownCommitIndex);
+    this.#catchingUpTicks =
+      waitedTicks > this.#patienceTicks ? 2 * this.#patienceTicks : this.#catchingUpTicks - 1;
     this.#noteCommits();
     this.#testingTicks--;
     this.#walTestingTicks--;
@@ -334,7 +338,7 @@ export class Health {
       intake: this.#isStarved ? Intake.NONE : Intake.CURRENT,
       room: ROOMS[space.roomState],
       priority: rests ? 0 : priority,
-      isBehind: this.#applying.usualTicks > this.#patienceTicks,
+      isBehind: this.#applying.usualTicks > this.#patienceTicks || this.#catchingUpTicks > 0,
       logTerm: driver.lastTerm,
       logIndex: node.lastIndex,
       storedIndex: this.storedIndex,
