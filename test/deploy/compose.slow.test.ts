@@ -6,6 +6,7 @@ import test from 'node:test';
 import { parse } from 'yaml';
 import { type RunningCommand, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { IGNORE_DISK } from '../support/findings.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -90,7 +91,7 @@ test('its steps start three healthy members, each with only its own key', {
   };
   const [first] = await Promise.all(SERVICES.map(up));
 
-  const status = await host.run(...onHost(after));
+  const status = await host.run(...onHost(`${after.trimEnd()} ${IGNORE_DISK}`));
   assert.match(status, /3 of 3 members/);
   assert.match(status, /No findings/);
   const stranger = 'etcdctl --cacert=certs/root/ca.crt --endpoints=https://127.0.0.1:2379 get a';

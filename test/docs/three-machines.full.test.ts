@@ -9,6 +9,7 @@ import { Workshop } from '../package/clone.js';
 import { SETTINGS } from '../package/release-scripts.js';
 import type { RunningCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { IGNORE_DISK } from '../support/findings.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -74,7 +75,7 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
   await t.test('three members start with mutual TLS, and refuse a stranger', async () => {
     await own.run(...shell(254, `${steps.create}\n${steps.copy}`));
     const [first] = await Promise.all(NUMBERS.map(start));
-    const status = await own.run(...shell(254, steps.check));
+    const status = await own.run(...shell(254, `${steps.check} ${IGNORE_DISK}`));
     assert.match(status, /3 of 3 members/);
     assert.match(status, /No findings/);
     assert.deepEqual(readdirSync(join(homes, '10.0.0.2/certs')), ['master2']);

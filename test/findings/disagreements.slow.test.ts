@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { IGNORE_DISK } from '../support/findings.js';
 import { programAt } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
@@ -34,7 +35,7 @@ test('status shows members that disagree, also one that is down, and its check p
       'status',
       '--check',
       `--endpoints=${second.clientAddress}`,
-      '--ignore=disk_slow,disk_low,disk_hangs',
+      IGNORE_DISK,
     ]);
   const backup = `: --backup-url is ${url} on m1 but not set on m2, m3\n`;
 

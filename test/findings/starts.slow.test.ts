@@ -1,4 +1,5 @@
 /** What `status` says about members that do not serve yet, and about endpoints that lead nowhere. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runCommand, untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { IGNORE_DISK } from '../support/findings.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -18,13 +20,7 @@ const kvorum = (...words: string[]) =>
   runCommand(process.execPath, [join(repositoryRoot, 'bin', 'kvorum'), ...words]);
 
 const status = (endpoints: string, ...flags: string[]) =>
-  kvorum(
-    'status',
-    '--check',
-    '--ignore=disk_slow,disk_low,disk_hangs',
-    `--endpoints=${endpoints}`,
-    ...flags,
-  );
+  kvorum('status', '--check', IGNORE_DISK, `--endpoints=${endpoints}`, ...flags);
 
 /** Initial members that do not run yet. */
 async function machines(t: TestContext, count: number, flags: string[], environment = {}) {

@@ -17,6 +17,7 @@ import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand, untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { IGNORE_DISK } from '../support/findings.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { programAt, requireProgram } from '../support/programs.js';
@@ -28,8 +29,6 @@ interface Endpoint {
   readonly clientAddress: string;
 }
 
-/** The disk of the machine that runs the tests is not their subject. */
-const IGNORE = '--ignore=disk_slow,disk_low,disk_hangs';
 const BRIEF = '--command-timeout=3s';
 
 function status({ clientAddress }: Endpoint, ...flags: string[]) {
@@ -38,7 +37,7 @@ function status({ clientAddress }: Endpoint, ...flags: string[]) {
     program,
     'status',
     `--endpoints=${clientAddress}`,
-    IGNORE,
+    IGNORE_DISK,
     ...flags,
   ]);
 }
@@ -64,7 +63,7 @@ test('status on a day that gets worse', async (t) => {
   await t.test('all is well', async () => {
     for (const member of cluster.members) await untilTold(member, '3 of 3');
     // The leader is chosen by a shorter election timeout, which the members notice after some seconds.
-    const ignore = `${IGNORE},settings_differ`;
+    const ignore = `${IGNORE_DISK},settings_differ`;
     const { stdout, exitCode } = await status(first, '--cluster', '--check', ignore);
     assert.match(stdout, /│ +m2 │ \S+ │ kvorum \d\S+ │/);
     assert.match(stdout.replace(' (leader)', ''), /\nMembers: m1, m2, m3\nBackup: none \(no --/);
@@ -89,7 +88,7 @@ test('status on a day that gets worse', async (t) => {
       ['members_down'],
     );
     assert.equal(checked.exitCode, 1);
-    assert.equal((await status(first, '--check', `${IGNORE},members_down`)).exitCode, 0);
+    assert.equal((await status(first, '--check', `${IGNORE_DISK},members_down`)).exitCode, 0);
     assert.equal(
       await metricOf(first, 'kvorum_finding{name="members_down",severity="warning"}'),
       1,
@@ -175,7 +174,7 @@ test('endpoints with different cluster ids are critical', async (t) => {
   const places = [one, other].map(({ clientAddress }) => `cluster \\w+ at ${clientAddress}`);
   assert.match(stdout, RegExp(`CRITICAL different_clusters .*\n.*: ${places.join('; ')}\n`));
   assert.equal(exitCode, 2);
-  assert.equal((await status(both, '--check', `${IGNORE},different_clusters`)).exitCode, 0);
+  assert.equal((await status(both, '--check', `${IGNORE_DISK},different_clusters`)).exitCode, 0);
 });
 
 test('so is a forced member beside the rest of its cluster', async (t) => {
@@ -215,7 +214,10 @@ test('a notice is shown, but fails no check and is in no metric', async (t) => {
   assert.equal(exitCode, 0);
   const [{ Findings, Notices }] = JSON.parse((await status(first, '-w', 'json')).stdout);
   assert.deepEqual([Findings, Notices[0].name], [[], 'would_create_cluster']);
-  assert.doesNotMatch((await status(first, `${IGNORE},would_create_cluster`)).stdout, /NOTICE/);
+  assert.doesNotMatch(
+    (await status(first, `${IGNORE_DISK},would_create_cluster`)).stdout,
+    /NOTICE/,
+  );
   assert.doesNotMatch(await httpText(first, '/metrics'), /would_create_cluster/);
   assert.doesNotMatch(await httpText(first, '/findings'), /m1/);
 });
