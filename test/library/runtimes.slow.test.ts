@@ -1,4 +1,4 @@
-/** What Jest, Yarn and Bun do to the package, imitated. package/runtimes.full.test.ts runs the real ones. */
+/** What Jest, Yarn, Bun and Deno do to the package, imitated. package/runtimes.full.test.ts runs the real ones. */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -82,6 +82,21 @@ test('data, snapshots and certificates are written without FileHandle.sync()', a
     await kvorum('certs', 'create', 'm1=127.0.0.1');
   `;
   await run(t, program, preload);
+});
+
+test('a member that runs on after terminate() does not warn of its deleted files', async (t) => {
+  const preload = `
+    require('node:worker_threads').Worker.prototype.terminate = async function () { this.emit('exit', 1); };
+  `;
+  const program = `
+    const flags = { 'warning-apply-duration': '1m', 'warning-unary-request-duration': '1m' };
+    const cluster = await require('kvorum').startCluster({ members: 1, log: 'warn', flags });
+    await cluster.stop();
+    // A snapshot opens files, so the member must notice.
+    await (await fetch(cluster.urls[0] + '/v3/maintenance/snapshot', { method: 'POST', body: '{}' })).text();
+    console.log((await fetch(cluster.urls[0] + '/version')).status);
+  `;
+  assert.equal(await run(t, program, preload), '200');
 });
 
 test('an installed library is known by its own path, which coverage reports leave out', async (t) => {

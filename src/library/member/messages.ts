@@ -8,6 +8,8 @@ export interface MemberTask {
   readonly log: string | undefined;
   /** Contains {@link PAUSED} while the thread should be frozen, otherwise 0. */
   readonly gate: Int32Array;
+  /** Contains 1 once the thread has been told to terminate, and 0 before. */
+  readonly terminated: Int32Array;
 }
 
 export const PAUSED = 1;

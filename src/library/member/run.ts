@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
+import type { LogFields, Logger } from '../../base/logger.js';
 import { type RunningServer, startServer } from '../../embed/index.js';
 import { openLog } from '../log.js';
 import { settingsOf } from '../settings.js';
@@ -15,14 +16,14 @@ import {
 export async function runMember(): Promise<void> {
   if (parentPort === null) throw new Error('this file must run in a worker thread');
   const parent = parentPort;
-  const { flags, log, gate } = workerData as MemberTask;
+  const { flags, log, gate, terminated } = workerData as MemberTask;
 
   const send = (report: MemberReport): void => parent.postMessage(report);
 
   const settings = await settingsOf({}, { flags, log });
   const { logger, writeAudit, close } = await openLog(settings);
   const server = await startServer(settings.config, {
-    logger,
+    logger: silentOnce(terminated, logger),
     writeAudit,
     async settle(config, bound) {
       send(bound);
@@ -36,6 +37,22 @@ export async function runMember(): Promise<void> {
   await close();
   // Exit explicitly, because sockets of clients may still be open.
   process.exit();
+}
+
+/** On Deno, a thread finishes its turn after `terminate()` has resolved. It would warn that its files are deleted. */
+function silentOnce(terminated: MemberTask['terminated'], logger: Logger): Logger {
+  const at =
+    (level: Exclude<keyof Logger, 'child'>) =>
+    (message: string, fields?: LogFields): void => {
+      if (Atomics.load(terminated, 0) === 0) logger[level](message, fields);
+    };
+  return {
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+    child: (caller) => silentOnce(terminated, logger.child(caller)),
+  };
 }
 
 async function execute(

@@ -18,19 +18,23 @@ import {
 
 const PROGRAM = new URL('./program.js', import.meta.url);
 
+const sharedNumber = (): Int32Array =>
+  new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+
 /** A cluster member in its own thread, which can be frozen. */
 export class MemberThread {
   /** Resolves when the thread has ended, for whatever reason. */
   readonly ended: Promise<void>;
   readonly #worker: Worker;
-  readonly #gate = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  readonly #gate = sharedNumber();
+  readonly #terminated = sharedNumber();
   /** Ends the wait for each open question. On Deno, a port does not close when the other side's thread ends. */
   readonly #questions = new Map<MessagePort, () => void>();
   #isServing = false;
   #failure = new Error('the member has ended');
 
-  constructor({ flags, log }: Omit<MemberTask, 'gate'>) {
-    const task: MemberTask = { flags, log, gate: this.#gate };
+  constructor({ flags, log }: Pick<MemberTask, 'flags' | 'log'>) {
+    const task: MemberTask = { flags, log, gate: this.#gate, terminated: this.#terminated };
     // Do not pass on the process's own arguments to Node.
     this.#worker = new Worker(PROGRAM, { workerData: task, execArgv: [] });
     this.#worker.unref();
@@ -76,6 +80,7 @@ export class MemberThread {
 
   /** Ends the thread at once, whatever it is doing. */
   async end(): Promise<void> {
+    Atomics.store(this.#terminated, 0, 1);
     await this.#worker.terminate();
   }
 
