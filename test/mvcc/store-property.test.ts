@@ -61,6 +61,8 @@ function transact(store: MvccStore, model: Model, operations: readonly ModelOper
     counts.push(transaction.changes);
   }
   assert.equal(finish(store, transaction), model.revision);
+  // Without a change, the revision is that of an earlier transaction, and may be compacted.
+  if (counts.at(-1) === 0) return;
   for (const changes of counts) {
     const seen = store.range({ start: '\0', end: '\0', changes });
     assertRange(seen, model.range('\0', '\0', model.revision, changes), 0);
@@ -159,7 +161,7 @@ function assertLeases(leases: LeaseTable, model: Model): void {
 
 test('any history of transactions, compactions and restarts reads as the model says', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.integer({ min: 5, max: 60 }),
       fc.constantFrom(1000, 1 << 20),
