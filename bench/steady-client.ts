@@ -57,7 +57,7 @@ export class SteadyClient {
 
   async #repeat(call: () => Promise<unknown>, perSecond: number, ended: Call[]): Promise<void> {
     const calls: Promise<unknown>[] = [];
-    for (let dueMs = performance.now(); !this.#isStopped; ) {
+    for (let dueMs = performance.now(); !this.#isStopped;) {
       const startMs = performance.now();
       const end = (error?: string) => ended.push({ startMs, endMs: performance.now(), error });
       calls.push(

@@ -6,7 +6,7 @@
  */
 const { isBuiltin } = require('node:module');
 
-/** Like `import`, `getBuiltinModule` ignores modules that a test has replaced for `require`. It needs Node.js 20.16. */
+/** Like `import`, `getBuiltinModule` ignores modules that a test has replaced for `require`. */
 const load = (name) => process.getBuiltinModule?.(name) ?? require(name);
 
 const named = (names) => names.split(' ').map((name) => `node:${name}`);

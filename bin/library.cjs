@@ -1,6 +1,6 @@
 /**
  * Loads the library from the server's bundle. Its modules, one by one, take a second of CPU in each process and
- * thread, and 15 under Yarn's Plug'n'Play. Also, `require` cannot load them under Jest or before Node.js 20.19.
+ * thread, and 15 under Yarn's Plug'n'Play. Also, `require` cannot load them under Jest.
  *
  * Jest runs each test file, and all that it imports, in a context of its own. The server cannot run there: Node's
  * errors, promises and buffers are not instances of that context's classes, and its `process` never emits `exit`.

@@ -14,7 +14,7 @@ export async function declareThreads(root, { banner, plugins }) {
       bundle: true,
       platform: 'node',
       format: 'cjs',
-      target: 'node20',
+      target: 'node26',
       charset: 'ascii',
       // Names stay, for the stacks of errors.
       minifyWhitespace: true,

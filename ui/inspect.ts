@@ -89,7 +89,7 @@ export async function search(
   from: string,
   signal: AbortSignal,
 ): Promise<SearchAnswer> {
-  for (let next = from; ; ) {
+  for (let next = from; ;) {
     const request = { prefix: btoa(prefix), text: btoa(text), ignore_case: true, from: next };
     const answer = await read<SearchAnswer>('kvorum/search', { ...request, limit: 100 }, signal);
     if ((answer.keys ?? []).length > 0 || answer.next === undefined) return answer;

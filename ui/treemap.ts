@@ -15,7 +15,7 @@ export function divide(weights: readonly number[], ratio: number): Area[] {
   const areas: Area[] = [];
   let rest: Area = { left: 0, top: 0, width: ratio, height: 1 };
   let restWeight = weights.reduce((sum, weight) => sum + weight, 0);
-  for (let at = 0; at < weights.length; ) {
+  for (let at = 0; at < weights.length;) {
     const scale = (rest.width * rest.height) / restWeight;
     const side = Math.min(rest.width, rest.height);
     const count = rowLength(weights.slice(at), scale, side);

@@ -29,9 +29,9 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-latest
-    # .ci/run installs Debian's packages, as root, and the image's Node.js for the slow tier.
+    # .ci/run installs Debian's packages, as root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests make namespaces and mounts, which a container's usual rights forbid.
       options: --init --shm-size=8g --privileged
     timeout-minutes: ${{ (inputs.all || github.event_name == 'schedule') && 150 || 60 }}
@@ -54,23 +54,6 @@ jobs:
         run: .ci/run --quick HEAD^
       - if: github.event_name != 'pull_request'
         run: .ci/run ${{ (inputs.all || github.event_name == 'schedule') && '--all' || '' }}
-
-  fast:
-    name: Node.js ${{ matrix.node }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [22, 24, 26]
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v7
-        with:
-          node-version: ${{ matrix.node }}
-      - run: npm ci && npm test
 
   # Never run so far, so a failure here blocks nothing. After a first pass, remove `continue-on-error`, and
   # correct "Platforms" in docs/reference.md.

@@ -250,7 +250,7 @@ export class ControlPlane {
     random: () => number,
     signal: AbortSignal,
   ): Promise<void> {
-    for (let dueMs = performance.now(); ; ) {
+    for (let dueMs = performance.now(); ;) {
       const object = objects[Math.floor(random() * objects.length)];
       if (object === undefined) return;
       dueMs -= (Math.log(random()) * 1000) / (object.resource.updatesPerSecond * this.speed);

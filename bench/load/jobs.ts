@@ -135,14 +135,7 @@ export interface ListJob extends JobBase, List {
 }
 
 export type Job =
-  | ListJob
-  | UnaryJob
-  | WatchJob
-  | KeepAliveJob
-  | ResumeJob
-  | FanOutJob
-  | BusyJob
-  | AroundCallJob;
+  ListJob | UnaryJob | WatchJob | KeepAliveJob | ResumeJob | FanOutJob | BusyJob | AroundCallJob;
 
 /** What a job results in. */
 export type ResultOf<AnyJob extends Job> = AnyJob extends AroundCallJob ? AroundResult : JobResult;

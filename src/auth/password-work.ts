@@ -45,7 +45,7 @@ class Thread {
     this.#worker.on('message', (answer: PasswordAnswer) => this.#settle?.resolve(answer));
     // An idle worker must not keep the process alive. Adding the listener later would undo this.
     this.#worker.unref();
-    this.#worker.on('error', (error) => {
+    this.#worker.on('error', (error: Error) => {
       this.isOver = true;
       this.#settle?.reject(error);
     });

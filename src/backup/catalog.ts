@@ -77,7 +77,7 @@ export async function* listFullBackups(
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
 ): AsyncGenerator<BackupFile> {
-  for (let after: string | undefined = ''; after !== undefined; ) {
+  for (let after: string | undefined = ''; after !== undefined;) {
     const files = listBackupFiles(storage, clock, directory, after);
     after = undefined;
     let segments = 0;

@@ -1,6 +1,5 @@
 import { pipeline } from 'node:stream/promises';
-import { promisify } from 'node:util';
-import { constants, createGzip, gunzip } from 'node:zlib';
+import { constants, createGunzip, createGzip } from 'node:zlib';
 import { errorText } from '../base/errors.js';
 import { knob } from '../base/knob.js';
 import { type Entry, EntryType } from '../raft/index.js';
@@ -38,7 +37,12 @@ const HEAD_BYTES = 1 + 3 * 8;
  */
 const BLOCK_BYTES = knob('segment.BLOCK_BYTES', 256 << 10, [200]);
 
-const decompress = promisify<Buffer, Buffer>(gunzip);
+/** A stream, as for compression: the simulation can replace its threads, but not those of `gunzip()`. */
+async function decompress(compressed: Buffer): Promise<Buffer> {
+  const blocks: Buffer[] = [];
+  for await (const block of createGunzip().end(compressed)) blocks.push(block);
+  return Buffer.concat(blocks);
+}
 
 const originOf = ({ cluster, timeline }: Pick<BackupFile, 'cluster' | 'timeline'>): Buffer =>
   Buffer.from(`${cluster}/${timeline}`);

@@ -29,12 +29,7 @@ export interface StoreHash {
  * - `unattended`: the member has restored it by itself.
  */
 export type Provenance =
-  | { readonly root: string }
-  | 'bootstrapped'
-  | 'promoted'
-  | 'restored'
-  | 'unattended'
-  | 'unknown';
+  { readonly root: string } | 'bootstrapped' | 'promoted' | 'restored' | 'unattended' | 'unknown';
 
 /** The member whose cluster is saved. */
 export interface BackupSource {

@@ -17,7 +17,7 @@ const REPLACEMENT = '\ufffd';
 export function textOfBytes(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   let text = '';
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const sizeBytes = runeLength(bytes, offset);
     if (sizeBytes === 0) text += String.fromCharCode(FIRST_KEPT + (bytes[offset] ?? 0));
     else text += bytes.toString('utf8', offset, offset + sizeBytes);

@@ -6,13 +6,13 @@ const MIN_FREED_BYTES = knob('free-buffer.MIN_FREED_BYTES', 2048, [32]);
 const MAX_HEADER_BYTES = 16;
 
 /**
- * Frees the memory of a buffer that nobody else has, and leaves it empty. Node.js 20 leaves that to the collector.
+ * Frees the memory of a buffer that nobody else has, and leaves it empty.
  *
  * V8 answers each 64 MiB of dead buffers with a full collection. This saves a long list a tenth of its CPU time.
  */
 export function freeBuffer(bytes: Buffer): void {
   if (bytes.length < MIN_FREED_BYTES.value) return;
-  const memory: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer;
+  const memory: ArrayBufferLike & Partial<Pick<ArrayBuffer, 'transfer'>> = bytes.buffer;
   if (memory.byteLength - bytes.length <= MAX_HEADER_BYTES) memory.transfer?.(0);
 }
 

@@ -96,7 +96,7 @@ export function readPipeSync(path: string, limitBytes: number): Buffer | undefin
   try {
     const blocks: Buffer[] = [];
     const block = Buffer.allocUnsafe(64 * 1024);
-    for (let sizeBytes = 0; sizeBytes <= limitBytes; ) {
+    for (let sizeBytes = 0; sizeBytes <= limitBytes;) {
       const count = readSync(descriptor, block);
       if (count === 0) return keep(path, pipe, blocks);
       blocks.push(Buffer.copyBytesFrom(block, 0, count));

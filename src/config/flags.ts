@@ -129,7 +129,7 @@ const MEMBER = {
   'grpc-keepalive-min-time': duration('5s', 'minimum interval between pings of a client'),
   'grpc-keepalive-interval': duration('2h', 'interval of pings to idle clients, 0 for none'),
   'grpc-keepalive-timeout': duration('20s', 'wait for the answer to a ping before closing'),
-  'socket-reuse-port': toggle(false, 'set SO_REUSEPORT on listeners (Node.js 22.12 or newer)'),
+  'socket-reuse-port': toggle(false, 'set SO_REUSEPORT on listeners'),
   'socket-reuse-address': notNeeded(
     toggle(false, 'set SO_REUSEADDR on listeners'),
     'every listener sets SO_REUSEADDR anyway',

@@ -42,7 +42,7 @@ const pause = new Int32Array(new SharedArrayBuffer(4));
  */
 export function writeFully(text: Uint8Array | string): void {
   const bytes = typeof text === 'string' ? bytesOfText(text) : text;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(STDOUT, bytes, at, Math.min(bytes.length - at, MAX_WRITE_BYTES));
     } catch (error) {

@@ -4,12 +4,7 @@ import { readGroupMemory } from '../base/cgroups.js';
 import type { Logger } from '../base/logger.js';
 import type { Config } from '../config/index.js';
 
-const SHARES_PORTS = /^(?:22\.(?:1[2-9]|[2-9]\d)|23\.[1-9]|2[4-9]|[3-9]\d)/;
-
-/** Whether a version of Node.js can set SO_REUSEPORT: from 22.12 and 23.1 on. */
-export const canSharePorts = (version: string): boolean => SHARES_PORTS.test(version);
-
-/** Logs the state of flags whose effect depends on the machine or on the version of Node.js. */
+/** Logs the state of flags whose effect depends on the machine. */
 export function answerMachineFlags(config: Config, logger: Logger): void {
   if (config.memoryMlock && mayBeSwappedOut()) {
     logger.warn(
@@ -19,11 +14,24 @@ export function answerMachineFlags(config: Config, logger: Logger): void {
   } else if (config.memoryMlock) {
     logger.info('--memory-mlock: nothing to do, since this process cannot be swapped out');
   }
-  if (config.socketReusePort && !canSharePorts(process.versions.node)) {
-    logger.warn('--socket-reuse-port needs Node.js 22.12 or newer; the ports are not shared', {
-      version: process.versions.node,
-    });
-  }
+}
+
+/** As in `engines` of package.json. */
+const OLDEST_NODE = { major: 26, minor: 10 };
+
+/** npm installs a package on any Node.js. Bun and Deno report the version that they imitate. */
+export function warnOfOldNode(
+  { node = '', bun, deno }: Readonly<Record<string, string | undefined>>,
+  logger: Pick<Logger, 'warn'>,
+): void {
+  const [major = 0, minor = 0] = node.split('.').map(Number);
+  const isOlder = (major - OLDEST_NODE.major || minor - OLDEST_NODE.minor) < 0;
+  if (!isOlder || bun || deno) return;
+  logger.warn(
+    `kvorum needs Node.js ${OLDEST_NODE.major}.${OLDEST_NODE.minor} or newer: upgrade it. ` +
+      'This one is untested, and may leak memory with TLS and drop idle connections',
+    { version: node },
+  );
 }
 
 /** Returns false if the machine has no swap, or this process may not use it. */

@@ -25,7 +25,7 @@ import { emptyStore } from './empty-store.js';
 import { warnOfOpenDataDirectory, warnOfOpenPeerPort } from './exposure.js';
 import { firstStartDependencies } from './first-start.js';
 import type { ServedAddress } from './listeners.js';
-import { answerMachineFlags, localAddress } from './machine.js';
+import { answerMachineFlags, localAddress, warnOfOldNode } from './machine.js';
 import { httpOptions, serverOptions } from './server-options.js';
 import { sharedSettingsOf } from './shared-settings.js';
 import {
@@ -107,6 +107,7 @@ export async function startMember(
   const log = logger.child('embed/start-server');
   const tools = { logger: log, clock, random };
   // 1. Check what can be checked without opening anything.
+  warnOfOldNode(process.versions, log);
   answerMachineFlags(config, log);
   await warnOfOpenDataDirectory(config.dataDir, log);
   if (config.auditLog !== '' && writeAudit === undefined) {

@@ -87,7 +87,7 @@ export class LongReads {
     if (!this.#places.takeNow(isUrgent)) await this.#places.take();
     if (isUrgent) this.#urgentCount++;
     try {
-      for (let failure: unknown; ; ) {
+      for (let failure: unknown; ;) {
         await this.#turn(isUrgent);
         slice.renew();
         // Throw the error inside the generator, so that it can release its resources.

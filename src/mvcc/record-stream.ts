@@ -65,7 +65,7 @@ export function* loadRecords(space: KeySpace, list: RecordList, slice: Slice): S
   };
   // The first step of a long read is not counted against the limit of those under way.
   if (list.storedCount > 0 && slice.turn === 0) yield;
-  for (let next = 0; next < list.length && list.storedCount > 0; ) {
+  for (let next = 0; next < list.length && list.storedCount > 0;) {
     const loads: Promise<void>[] = [];
     do {
       const batch = batchFrom(list, next);

@@ -182,7 +182,7 @@ export class Transaction implements WriteTransaction {
   private deleteFromLeaves(range: KeyRange, limit: number, run?: DeletionRun): string | undefined {
     const { tree } = this.space;
     let position = tree.seekLive(range.start);
-    for (let seen = 0; position !== undefined; ) {
+    for (let seen = 0; position !== undefined;) {
       const { leaf, index }: TreePosition = position;
       const stop: number = leaf.stopAt(range.end);
       seen += stop - index;

@@ -120,7 +120,7 @@ export async function fetchState(
     post(STATE_PIECE_PATH, encode({ transfer, offset }), STATE_TIMEOUT_MS);
   const remind = (): void => void pieceAt(IMPOSSIBLE_OFFSET).catch(() => {});
   async function* pieces(): AsyncGenerator<Buffer> {
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const stopReminders = clock.setInterval(remind, REMINDER_INTERVAL_MS);
       const piece = await pieceAt(offset).finally(stopReminders);
       if (piece.length === 0) return;

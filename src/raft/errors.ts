@@ -14,11 +14,7 @@ export class RaftInvariantError extends Error {
 
 /** Why a proposal was dropped. */
 export type ProposalDroppedReason =
-  | 'no-leader'
-  | 'leader-transferring'
-  | 'not-a-member'
-  | 'uncommitted-size-limit'
-  | 'invalid';
+  'no-leader' | 'leader-transferring' | 'not-a-member' | 'uncommitted-size-limit' | 'invalid';
 
 /** The proposal was dropped, and no part of it is in the log. It may be retried later. */
 export class ProposalDroppedError extends Error {

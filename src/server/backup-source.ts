@@ -122,7 +122,7 @@ export class MemberBackupSource implements BackupSource {
   async #evicted(first: number, last: number, limitBytes: number): Promise<Entry[]> {
     const { storage } = this.#data.log;
     let found: Entry[] = [];
-    for (let leftBytes = limitBytes; first + found.length <= last && leftBytes > 0; ) {
+    for (let leftBytes = limitBytes; first + found.length <= last && leftBytes > 0;) {
       const next = first + found.length;
       const more =
         (await this.#dependencies.diskLog.read(next, leftBytes)) ??

@@ -123,11 +123,7 @@ export interface EtcdDirectory {
 }
 
 export type DirectoryFacts =
-  | BlankDirectory
-  | WholeDirectory
-  | DamagedDirectory
-  | UnusableDirectory
-  | EtcdDirectory;
+  BlankDirectory | WholeDirectory | DamagedDirectory | UnusableDirectory | EtcdDirectory;
 
 export interface StartFlags {
   readonly name: string;

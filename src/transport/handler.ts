@@ -74,7 +74,7 @@ export async function fetchBytes(source: MessageSource, count = source.length): 
   const bytes = Buffer.allocUnsafe(count);
   source.supply?.retain();
   try {
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const size = Math.min(count - at, SUPPLIED_PART_BYTES.value);
       const waiting = source.supply?.prepare(size);
       if (waiting !== undefined) await waiting;

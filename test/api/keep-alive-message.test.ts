@@ -17,15 +17,15 @@ const id = fc
 const revision = fc.integer({ min: 1, max: 2 ** 52 });
 
 describe('The request of a keep-alive', () => {
-  it('names the lease that the generated codec finds in it', () => {
-    fc.assert(
+  it('names the lease that the generated codec finds in it', async () => {
+    await fc.assert(
       fc.property(id, (lease) => {
         assert.equal(leaseOfKeepAlive(LeaseKeepAliveRequest.encode({ id: lease })), lease);
       }),
     );
   });
 
-  it('may be anything else that can be decoded; what cannot is refused', () => {
+  it('may be anything else that can be decoded; what cannot is refused', async () => {
     const tagged = fc.uint8Array({ maxLength: 12 }).map((rest) => Buffer.from([8, ...rest]));
     const outcomeOf = (decode: () => bigint): bigint | string => {
       try {
@@ -34,7 +34,7 @@ describe('The request of a keep-alive', () => {
         return String(error);
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(tagged, fc.uint8Array().map(Buffer.from)), (bytes) => {
         assert.equal(
           outcomeOf(() => leaseOfKeepAlive(bytes)),
@@ -49,8 +49,8 @@ describe('The request of a keep-alive', () => {
 describe('The answer to a keep-alive', () => {
   const ttl = fc.oneof(fc.constant(0), fc.nat(), fc.constant(9_000_000_000));
 
-  it('is, byte for byte, what the generated codec makes of it', () => {
-    fc.assert(
+  it('is, byte for byte, what the generated codec makes of it', async () => {
+    await fc.assert(
       fc.property(id, ttl, revision, (lease, seconds, at) => {
         const message = new KeepAliveMessage(headers.field(at), lease, seconds);
         const header = headers.message(at);
@@ -60,8 +60,8 @@ describe('The answer to a keep-alive', () => {
     );
   });
 
-  it('is the same when the client has room for a few bytes at a time', () => {
-    fc.assert(
+  it('is the same when the client has room for a few bytes at a time', async () => {
+    await fc.assert(
       fc.property(id, ttl, fc.integer({ min: 1, max: 20 }), (lease, seconds, room) => {
         const create = () => new KeepAliveMessage(headers.field(5), lease, seconds);
         const message = create();

@@ -92,7 +92,7 @@ function asMessage(result: OpResult): Init<ResponseOp> {
 function inPieces(message: Message, sizes: Iterator<number>): Buffer {
   if (Buffer.isBuffer(message)) return message;
   const bytes = Buffer.alloc(message.length);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const count = Math.min(sizes.next().value, bytes.length - at);
     message.read(bytes, at, count);
     at += count;
@@ -101,8 +101,8 @@ function inPieces(message: Message, sizes: Iterator<number>): Buffer {
 }
 
 describe('answers of the KV service', () => {
-  it('are, byte for byte, what the generated codecs make of the same content', () => {
-    fc.assert(
+  it('are, byte for byte, what the generated codecs make of the same content', async () => {
+    await fc.assert(
       fc.property(range, (result) => {
         const { responseRange } = asMessage(result);
         const expected = RangeResponse.encode({
@@ -112,14 +112,14 @@ describe('answers of the KV service', () => {
         assert.deepEqual(bytesOf(rangeResponse(headers, result)), expected);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(put, (result) => {
         const { responsePut } = asMessage(result);
         const expected = PutResponse.encode({ ...responsePut, header: header(result.revision) });
         assert.deepEqual(putResponse(headers, result), expected);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(deleteRange, (result) => {
         const message = asMessage(result).responseDeleteRange;
         const expected = DeleteRangeResponse.encode({
@@ -131,8 +131,8 @@ describe('answers of the KV service', () => {
     );
   });
 
-  it('nest in transactions, the inner ones with an empty header', () => {
-    fc.assert(
+  it('nest in transactions, the inner ones with an empty header', async () => {
+    await fc.assert(
       fc.property(txn, fc.nat(), (result, outer) => {
         const { responseTxn } = asMessage(result);
         const expected = TxnResponse.encode({ ...responseTxn, header: header(outer) });
@@ -146,10 +146,12 @@ describe('answers of the KV service', () => {
     assert.ok(op !== undefined);
   });
 
-  it('are the same when lists in them are so long that they are put together while they are sent', () => {
+  it('are the same when lists in them are so long that they are put together while they are sent', async () => {
     const long = KeyValue.encode({ key: Buffer.from('k'), value: Buffer.alloc(5000, 'v') });
-    const pieces = fc.infiniteStream(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.nat(20_000)));
-    fc.assert(
+    const pieces = fc.iterator(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.nat(20_000)), {
+      minLength: Infinity,
+    });
+    await fc.assert(
       fc.property(txn, range, deleteRange, pieces, (result, list, deletion, pieceSizes) => {
         const records = new RecordList();
         for (const one of [...list.records, long, ...list.records]) records.add(one);
@@ -180,11 +182,13 @@ describe('answers of the KV service', () => {
     assert.ok(rangeResponse(headers, list).length > 2 ** 30);
   });
 
-  it('are the same in whatever pieces a long list is asked for', () => {
+  it('are the same in whatever pieces a long list is asked for', async () => {
     const size = fc.oneof(fc.nat(300), fc.integer({ min: 16_000, max: 40_000 }));
     const sizes = fc.array(size, { minLength: 1, maxLength: 8 });
-    const pieces = fc.infiniteStream(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.nat(20_000)));
-    fc.assert(
+    const pieces = fc.iterator(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.nat(20_000)), {
+      minLength: Infinity,
+    });
+    await fc.assert(
       fc.property(sizes, fc.boolean(), fc.nat(), pieces, (valueSizes, more, count, pieceSizes) => {
         const list = valueSizes.map((length) =>
           KeyValue.encode({ value: Buffer.alloc(length, 'v') }),
@@ -212,7 +216,7 @@ describe('answers of the KV service', () => {
 });
 
 describe('answers of the Watch service', () => {
-  it('are, byte for byte, what the generated codec makes of the same content', () => {
+  it('are, byte for byte, what the generated codec makes of the same content', async () => {
     const event = fc
       .record({ type: fc.constantFrom(0 as const, 1 as const), key: fc.uint8Array() })
       .map(({ type, key }) => Event.encode({ type, kv: { key } }));
@@ -226,7 +230,7 @@ describe('answers of the Watch service', () => {
       fragment: fc.boolean(),
       events: fc.array(event, { maxLength: 3 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (response) => {
         const events = response.events.map((bytes) => Event.decode(bytes));
         const message = { ...response, header: header(response.revision), events };
@@ -235,9 +239,9 @@ describe('answers of the Watch service', () => {
     );
   });
 
-  it('split large revisions into contiguous pieces below the limit', () => {
+  it('split large revisions into contiguous pieces below the limit', async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.integer({ min: 1, max: 60 }), (lengths, limitBytes) => {
         const events = lengths.map((length) => Buffer.alloc(length));
         const pieces = fragmentsOf(events, limitBytes);

@@ -96,7 +96,7 @@ function changesOf(
   return { puts, deletes };
 }
 
-it('exactly what etcd refuses of nested transactions is refused', () => {
+it('exactly what etcd refuses of nested transactions is refused', async () => {
   const key = fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h');
   const { ops } = fc.letrec<{ ops: Op[] }>((tie) => ({
     ops: fc.array(
@@ -113,7 +113,7 @@ it('exactly what etcd refuses of nested transactions is refused', () => {
       { maxLength: 4 },
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(ops, ops, (success, failure) => {
       const isFine = changesOf(success) !== undefined && changesOf(failure) !== undefined;
       assert.equal(check({ success, failure }), isFine ? 'ok' : 'DuplicateKey');
@@ -136,10 +136,10 @@ it('the keys of the largest requests are collected once, not once for each level
 });
 
 describe('IntervalSet', () => {
-  it('contains what any of its ranges contains', () => {
+  it('contains what any of its ranges contains', async () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', '\0', '\xff'), maxLength: 3 });
     const ranges = fc.array(fc.tuple(key, key), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(ranges, ranges, key, (first, later, asked) => {
         const set = new IntervalSet();
         const holds = (list: [string, string][]): boolean =>

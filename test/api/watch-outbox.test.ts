@@ -202,7 +202,7 @@ describe('A response that is put together while it is sent', () => {
 
   it('is, byte for byte, the one that is encoded in one go', async () => {
     await fc.assert(
-      fc.asyncProperty(id, fc.integer({ min: 1 }), events, async (watchId, revision, list) => {
+      fc.property(id, fc.integer({ min: 1 }), events, async (watchId, revision, list) => {
         const { add, written } = createStream();
         for (const event of list) add(watchId, revision, event);
         await microtasks();
@@ -232,22 +232,26 @@ describe('A response that is put together while it is sent', () => {
     );
   });
 
-  it('is the same in whatever pieces it is read', () => {
-    fc.assert(
-      fc.property(events, fc.infiniteStream(fc.integer({ min: 1, max: 90 })), (list, pieces) => {
-        const run = list.reduce((before: EventRun, event) => before.append(event), shared);
-        const { block } = run;
-        const create = () => new WatchMessage(headers.field(9), Buffer.from([0x10, 1]), block);
-        const message = create();
-        const bytes = Buffer.alloc(message.length);
-        for (let at = 0; at < bytes.length; ) {
-          const count = Math.min(pieces.next().value, bytes.length - at);
-          message.read(bytes, at, count);
-          at += count;
-        }
-        assert.deepEqual(bytes, bytesOf(create()));
-        assert.deepEqual(run.events, list);
-      }),
+  it('is the same in whatever pieces it is read', async () => {
+    await fc.assert(
+      fc.property(
+        events,
+        fc.iterator(fc.integer({ min: 1, max: 90 }), { minLength: Infinity }),
+        (list, pieces) => {
+          const run = list.reduce((before: EventRun, event) => before.append(event), shared);
+          const { block } = run;
+          const create = () => new WatchMessage(headers.field(9), Buffer.from([0x10, 1]), block);
+          const message = create();
+          const bytes = Buffer.alloc(message.length);
+          for (let at = 0; at < bytes.length;) {
+            const count = Math.min(pieces.next().value ?? assert.fail(), bytes.length - at);
+            message.read(bytes, at, count);
+            at += count;
+          }
+          assert.deepEqual(bytes, bytesOf(create()));
+          assert.deepEqual(run.events, list);
+        },
+      ),
     );
   });
 });

@@ -134,8 +134,8 @@ describe('users, roles and permissions', () => {
     }
   });
 
-  it('are the same after a restart, whatever was asked; a refused request has changed nothing', () => {
-    fc.assert(
+  it('are the same after a restart, whatever was asked; a refused request has changed nothing', async () => {
+    await fc.assert(
       fc.property(fc.array(anyRequest, { maxLength: 40 }), (requests) => {
         const bench = new AuthBench();
         for (const [request, words] of requests) {

@@ -20,7 +20,7 @@ test('ranges that touch are one, and all of a request must be inside', () => {
   assert.ok(!ranges.covers('a', '\0'));
 });
 
-test('a request is covered when each of its keys is in one of the ranges', () => {
+test('a request is covered when each of its keys is in one of the ranges', async () => {
   // Keys of one letter and, behind each, the one that follows it at once.
   const letters = [...'abcdefgh'];
   const keys = letters.flatMap((letter) => [letter, `${letter}\0`]);
@@ -29,7 +29,7 @@ test('a request is covered when each of its keys is in one of the ranges', () =>
   const anyRange = fc
     .tuple(fc.constantFrom(...letters), fc.constantFrom('', '\0', ...letters))
     .filter(([start, end]) => end === '' || end === '\0' || start < end);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyRange, { maxLength: 6 }), anyRange, (given, asked) => {
       const isCovered =
         keys

@@ -185,10 +185,10 @@ describe('a JSON Web Token', () => {
     assert.equal(tokens.requesterOf(token), undefined);
   });
 
-  it('that was changed anywhere is refused, and any text is', () => {
+  it('that was changed anywhere is refused, and any text is', async () => {
     const token = signed(header, claims);
     const isKnown = (text: string): boolean => tokens.requesterOf(text) !== undefined;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(token.length - 1), fc.string(), (at, text) => {
         const changed = token.slice(0, at) + text + token.slice(at + 1);
         // The last letter of a signature has bits that mean nothing.

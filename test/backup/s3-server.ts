@@ -19,7 +19,6 @@ export const NO_CREDENTIALS = {
 
 /** The SDK itself, to prepare a bucket or look into it. */
 export function sdkAt(endpoint: string): S3 {
-  process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = 'true';
   return new S3({
     endpoint,
     credentials: { accessKeyId, secretAccessKey },

@@ -31,9 +31,9 @@ describe('crc32c', () => {
     assert.equal(crc32c(Buffer.alloc(0), 77), 77);
   });
 
-  it('is what the definition says for any length, start and checksum so far', () => {
+  it('is what the definition says for any length, start and checksum so far', async () => {
     const bytes = fc.uint8Array({ maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.nat(20), fc.nat(20), fc.nat(), (all, before, after, crc) => {
         const end = Math.max(before, all.length - after);
         const part = all.subarray(before, end);
@@ -91,7 +91,7 @@ describe('the library for CRC-32C', () => {
       checksum(Buffer.alloc(LOAD_AFTER_BYTES));
       const pattern = fc.uint8Array({ minLength: 1 });
       const crcs = fc.integer({ min: 0, max: 2 ** 32 - 1 });
-      fc.assert(
+      await fc.assert(
         fc.property(pattern, fc.nat(20), fc.nat(40_000), crcs, (fill, start, sizeBytes, crc) => {
           const end = start + sizeBytes;
           const bytes = Buffer.alloc(end + 10, fill).subarray(3);

@@ -14,9 +14,9 @@ test('a value belongs to the first range whose bound it does not exceed', () => 
   assert.equal(histogram.sum, 112.6);
 });
 
-test('every value is in one range, whatever it is', () => {
+test('every value is in one range, whatever it is', async () => {
   const bounds = exponentialBounds(0.0001, 2, 20);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.double({ min: 0, max: 1000, noNaN: true })), (values) => {
       const histogram = new Histogram(bounds);
       for (const value of values) histogram.observe(value);

@@ -80,14 +80,14 @@ test('all addresses of a name are tried, and the error is that of the first', as
   });
 });
 
-test('probes outlast an outage of four minutes, or else are rare', (t) => {
+test('probes outlast an outage of four minutes', (t) => {
   const socket = new Socket();
   const { mock } = t.mock.method(socket, 'setKeepAlive');
   probeWhenIdle(socket);
   const [, idleMs, intervalMs, count] = Array.from<unknown>(mock.calls[0]?.arguments ?? []);
-  assert.equal(idleMs, CAN_SPACE_PROBES ? 30_000 : 180_000);
+  assert.equal(idleMs, 30_000);
   assert.equal(Number(intervalMs) * (Number(count) - 1), 240_000);
-  assert.ok(CAN_SPACE_PROBES || Number.parseInt(process.versions.node, 10) < 26);
+  assert.ok(CAN_SPACE_PROBES);
 });
 
 test('a request that is destroyed while it connects ends at once', async () => {

@@ -31,7 +31,7 @@ async function run(context: TestContext, answer: Answer, ...args: readonly strin
 
 async function startServer(context: TestContext, answer: Answer): Promise<string> {
   const server = createServer();
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => {});
     answer(stream, headers);
   });

@@ -16,9 +16,9 @@ import { type Member, startMember } from '../support/member.js';
 import { etcdctl } from './golden-replay.js';
 import { ownProgram } from './member.js';
 
-test('messages are found however the bytes are cut', () => {
+test('messages are found however the bytes are cut', async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.integer({ min: 1, max: 20 })), (list, cuts) => {
       const bytes = Buffer.concat(list.map(frameMessage));
       const reader = new MessageReader(Number.POSITIVE_INFINITY);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createServer, type ServerHttp2Session } from 'node:http2';
+import { createServer, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { GrpcCode } from '../../src/base/errors.js';
@@ -17,7 +17,7 @@ async function startRefuser(
   reason = 'no',
 ): Promise<number> {
   const server = createServer();
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     if (headers[':path'] === KV.methods.put.path) addressees.push(String(headers[':authority']));
     const refusal = { 'grpc-status': '7', 'grpc-message': reason };
     stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...refusal });
@@ -61,7 +61,7 @@ async function startReadable(context: TestContext, answer: () => number) {
   const sessions = new Set<ServerHttp2Session>();
   const server = createServer();
   server.on('session', (session) => sessions.add(session));
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     const status = headers[':path'] === KV.methods.range.path ? answer() : 0;
     stream.respond(
       { ':status': 200, 'content-type': 'application/grpc' },

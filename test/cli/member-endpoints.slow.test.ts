@@ -1,7 +1,7 @@
 /** Which of several endpoints gets a change of the membership. The servers stop as etcd does, with the call unanswered. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
@@ -34,7 +34,7 @@ async function run(
   });
   const changedAt: bigint[] = [];
   const listen = async (memberId: bigint, clusterId: bigint): Promise<string> => {
-    const server = createServer().on('stream', async (stream, headers) => {
+    const server = createServer().on('stream', async (stream: ServerHttp2Stream, headers) => {
       stream.on('error', () => {});
       const method = headers[':path']?.split('/').at(-1);
       const request = (

@@ -65,13 +65,13 @@ test('different keys and values never look the same', () => {
   assert.notEqual(keyText(Buffer.from('base64:/w==')), keyText(Buffer.from([255])));
 });
 
-test('JSON keeps its numbers, its order and a name that is given twice', () => {
+test('JSON keeps its numbers, its order and a name that is given twice', async () => {
   assert.equal(
     value('{"b":1.10,"2":1e400,"b":[-0,{ },"\\u0041"],"1":[]}'),
     '{\n  "b": 1.10,\n  "2": 1e400,\n  "b": [\n    -0,\n    {},\n    "\\u0041"\n  ],\n  "1": []\n}',
   );
   assert.equal(difference('[1.1]', '[1.10]'), '  [\n-   1.1\n+   1.10\n  ]');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json({ stringUnit: 'grapheme-ascii' }), (json) => {
       assert.equal(value(`[${json}]`), JSON.stringify([JSON.parse(json)], undefined, 2));
     }),

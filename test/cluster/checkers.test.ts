@@ -63,7 +63,7 @@ test('a register: a write without an answer may happen late or never, but only o
   );
 });
 
-test('the search finds what trying all orders finds', () => {
+test('the search finds what trying all orders finds', async () => {
   const value = fc.constantFrom('', 'a', 'b');
   const input: fc.Arbitrary<RegisterInput> = fc.oneof(
     fc.record({ kind: fc.constant('put' as const), value }),
@@ -78,7 +78,7 @@ test('the search finds what trying all orders finds', () => {
       returnedAtMs: isAnswered ? calledAtMs + duration : NEVER,
       input: of,
     }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 5 }), (operations) => {
       const expected = tryAllOrders(operations, '') ? 'linearizable' : 'not linearizable';
       assert.equal(checkLinearizability(registerModel, operations), expected);

@@ -50,8 +50,8 @@ test('integers are read in base 0', () => {
   });
 });
 
-test('every 64-bit integer is read back', () => {
-  fc.assert(
+test('every 64-bit integer is read back', async () => {
+  await fc.assert(
     fc.property(fc.bigInt(INT64.minimum, INT64.maximum), (value) => {
       assert.equal(parseGoInteger(String(value), INT64), value);
     }),
@@ -86,7 +86,7 @@ test('durations are read as ParseDuration does it', () => {
   }
 });
 
-test('durations are printed as Go prints them, and read back', () => {
+test('durations are printed as Go prints them, and read back', async () => {
   assert.equal(formatDuration(0), '0s');
   assert.equal(formatDuration(0.001), '1\u00b5s');
   assert.equal(formatDuration(0.0015), '1.5\u00b5s');
@@ -95,7 +95,7 @@ test('durations are printed as Go prints them, and read back', () => {
   assert.equal(formatDuration(3_600_000), '1h0m0s');
   assert.equal(formatDuration(61_000), '1m1s');
   assert.equal(formatDuration(-100), '-100ms');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 10 ** 15 }), (nanoseconds) => {
       const text = formatDuration(nanoseconds / 1e6);
       assert.equal(parseDurationNanoseconds(text), BigInt(nanoseconds));
@@ -103,7 +103,7 @@ test('durations are printed as Go prints them, and read back', () => {
   );
 });
 
-test('bytes are quoted as if each character were tried at every length', () => {
+test('bytes are quoted as if each character were tried at every length', async () => {
   const slowly = (bytes: Buffer): string => {
     if (bytes.length === 0) return '';
     const size = [1, 2, 3, 4].find((length) => isUtf8(bytes.subarray(0, length)));
@@ -116,7 +116,7 @@ test('bytes are quoted as if each character were tried at every length', () => {
   const edges = [
     0, 0x22, 0x61, 0x7f, 0x80, 0x90, 0xa0, 0xbf, 0xc1, 0xc2, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom(...edges), { minLength: 20, maxLength: 200, size: 'max' }),
       (numbers) => {

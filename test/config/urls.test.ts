@@ -60,9 +60,9 @@ test('listeners bind to addresses, not to names', () => {
   }
 });
 
-test('any text is either a URL or refused', () => {
+test('any text is either a URL or refused', async () => {
   const piece = fc.constantFrom('http', 'unix', ':', '//', '/', '[', ']', '@', '%', 'a', '1', '?');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(piece).map((pieces) => pieces.join('')),
       (text) => {

@@ -48,7 +48,7 @@ async function agree<Form>(
   compare: (form: Form) => Promise<{ form: unknown; theirs: unknown; ours: unknown } | undefined>,
 ): Promise<void> {
   const results = [];
-  for (const form of fc.sample(forms, FORMS)) results.push(await compare(form));
+  for (const form of await fc.sample(forms, { numRuns: FORMS })) results.push(await compare(form));
   const judged = results.filter((result) => result !== undefined);
   t.diagnostic(`${judged.length} of ${FORMS} forms compared`);
   const different = judged.filter(({ theirs, ours }) => theirs !== ours);

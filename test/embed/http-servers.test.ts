@@ -149,7 +149,7 @@ describe('requests that arrive together', () => {
     const handled: string[] = [];
     const http = createHttp1Server({ handler: ({ url = '' }) => void handled.push(url) });
     (await connectTo(http, t)).write(requests);
-    for (let known = 0; known < paths.length; ) {
+    for (let known = 0; known < paths.length;) {
       await turns();
       // Those that are handled at once, and the first of those that have waited.
       assert.ok(handled.length - known <= 64, `${handled.length - known} requests in one turn`);

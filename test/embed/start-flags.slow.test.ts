@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { defaultConfig } from '../../src/config/index.js';
-import { canSharePorts, localAddress, mayBeSwappedOut } from '../../src/embed/machine.js';
+import { localAddress, mayBeSwappedOut, warnOfOldNode } from '../../src/embed/machine.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import {
   Health,
@@ -12,6 +14,7 @@ import {
 import { listen } from '../../src/transport/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
+import { repositoryRoot } from '../support/repository.js';
 import { until } from '../support/wait.js';
 
 test('memory is out of danger without swap, and where the service may not use it', () => {
@@ -30,11 +33,24 @@ test('memory is out of danger without swap, and where the service may not use it
   assert.equal(mayBeSwappedOut(machine(swap)), true);
 });
 
-test('ports are shared between processes where Node.js can do that', async (context) => {
-  const able = ['20.20.2', '22.11.0', '22.12.0', '23.0.0', '23.1.0', '24.0.0'].filter(
-    canSharePorts,
+test('an older Node.js than the package needs gets a warning, but Bun and Deno do not', () => {
+  const { engines } = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
+  const [major, minor] = engines.node.replace('>=', '').split('.').map(Number);
+  const isWarned = (versions: Record<string, string>): boolean => {
+    const warnings: string[] = [];
+    warnOfOldNode(versions, { warn: (message) => warnings.push(message) });
+    return warnings.length > 0;
+  };
+  const old = [`${major - 1}.99.0`, `${major}.${minor - 1}.9`];
+  const all = [...old, `${major}.${minor}.0`, `${major + 1}.0.0`];
+  assert.deepEqual(
+    all.filter((node) => isWarned({ node })),
+    old,
   );
-  assert.deepEqual(able, ['22.12.0', '23.1.0', '24.0.0']);
+  for (const runtime of ['bun', 'deno']) assert.ok(!isWarned({ node: '24.0.0', [runtime]: '2' }));
+});
+
+test('ports are shared between processes', async (context) => {
   const listenAt = (port: number) =>
     listen(
       { address: { kind: 'tcp', address: '127.0.0.1', port }, sharesPort: true },
@@ -42,9 +58,9 @@ test('ports are shared between processes where Node.js can do that', async (cont
     );
   const first = await listenAt(0);
   context.after(() => first.close());
-  const second = listenAt(Number(first.boundAddress.split(':')[1]));
-  if (canSharePorts(process.versions.node)) await (await second).close();
-  else await assert.rejects(second, { code: 'EADDRINUSE' });
+  const second = await listenAt(Number(first.boundAddress.split(':')[1]));
+  context.after(() => second.close());
+  assert.equal(second.boundAddress, first.boundAddress);
 });
 
 test('with SetMemberLocalAddr connections come from the first advertised address', () => {

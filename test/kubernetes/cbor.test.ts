@@ -57,8 +57,8 @@ test('the CBOR of another program is shown as bytes', () => {
   assert.equal(toDocument(tagged('a10102'), options).text, '!!binary 2dn3oQEC\n');
 });
 
-test('no damage to an object makes reading it fail', () => {
-  fc.assert(
+test('no damage to an object makes reading it fail', async () => {
+  await fc.assert(
     fc.property(fc.nat(cbor.length - 1), fc.uint8Array({ maxLength: 9 }), (at, bytes) => {
       const harmed = Buffer.from(cbor);
       Buffer.from(bytes).copy(harmed, at);

@@ -131,12 +131,12 @@ test('no value can end its comment and go on as YAML, or control the terminal', 
   assert.equal(text, '"text\\u2028---\\u2028{\\"kind\\":\\"Pod\\"}"\n');
 });
 
-test('bytes that are no object get a label and never fail', () => {
+test('bytes that are no object get a label and never fail', async () => {
   const start = Buffer.from('k8s\0');
   const { notes } = toDocument(Buffer.concat([start, Buffer.from('0aff7f', 'hex')]), USUAL);
   assert.match(notes[0] ?? '', /^Not readable as an object: 16383 bytes are missing/);
   const values = made.map(({ value }) => Buffer.from(value, 'base64'));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...values),
       fc.nat(),
@@ -153,10 +153,10 @@ test('bytes that are no object get a label and never fail', () => {
   );
 });
 
-test('any text and any value come back from their YAML', () => {
+test('any text and any value come back from their YAML', async () => {
   const text = fc.string({ unit: 'grapheme' });
   const tricky = fc.stringMatching(/^[-?:,[\]{}#&*!|>'"%@` \n\t0-9a-fexonyN~.+_=<]{0,12}$/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(text, tricky, fc.json()), (value) => {
       const document = toYaml({ a: [value, { [value]: value }] });
       assert.deepEqual(parse(document), { a: [value, { [value]: value }] }, document);

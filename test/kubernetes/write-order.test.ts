@@ -43,7 +43,7 @@ test('every owner comes before what it owns, whatever their kinds and keys', asy
     position: fc.nat(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(node, { maxLength: 30 }), async (nodes) => {
+    fc.property(fc.array(node, { maxLength: 30 }), async (nodes) => {
       const objects = nodes.map((one, at) => ({
         ...one,
         uid: `${at}`,

@@ -168,7 +168,7 @@ describe('Held time', () => {
 });
 
 describe('ExpiryQueue', () => {
-  it('gives what a sorted list would give, whatever is renewed and dropped', () => {
+  it('gives what a sorted list would give, whatever is renewed and dropped', async () => {
     const step = fc.record({
       ttlMs: fc.integer({ min: 1, max: 50 }),
       renew: fc.option(fc.nat(20)),
@@ -176,7 +176,7 @@ describe('ExpiryQueue', () => {
       retains: fc.boolean(),
       waitMs: fc.nat(20),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new ExpiryQueue<{ id: number; expiresAtMs: number }>();
         const items = new Map<number, { id: number; expiresAtMs: number }>();

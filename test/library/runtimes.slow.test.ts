@@ -239,9 +239,7 @@ test('a hand-written stub that ends between require() and the first start is not
   assert.equal(await run(t, program), 'stopped');
 });
 
-test('modules that are replaced for require() do not reach the server', {
-  skip: !('getBuiltinModule' in process) && 'needs Node.js 20.16',
-}, async (t) => {
+test('modules that are replaced for require() do not reach the server', async (t) => {
   const program = `
     const { startServer } = require('kvorum');
     // As testdouble and mock-require do.

@@ -29,7 +29,7 @@ for (const pods of [15_000, 150_000]) {
     const { revision } = store;
     const dice = new Dice(pods);
     let listed = 0;
-    for (let key = PODS.key, more = true; more; ) {
+    for (let key = PODS.key, more = true; more;) {
       for (let change = 0; change < 20; change++) {
         put(store, pod(dice.below(pods)), 'updated');
         put(store, `${pod(dice.below(pods))}-new`, 'v');

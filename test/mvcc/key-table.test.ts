@@ -5,7 +5,7 @@ import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
 import { KeyTable } from '../../src/mvcc/key-index/key-table.js';
 import fc from '../support/fast-check.js';
 
-test('a table finds what a Map would find, after any additions and removals', () => {
+test('a table finds what a Map would find, after any additions and removals', async () => {
   const property = fc.property(fc.nat(), fc.integer({ min: 10, max: 5000 }), (seed, steps) => {
     const random = seededRandom(seed);
     const rows = new KeyRows();
@@ -33,7 +33,7 @@ test('a table finds what a Map would find, after any additions and removals', ()
     assert.equal(table.find(''), undefined);
     assert.equal(table.delete('no such key'), undefined);
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 test('a table holds many keys that differ in one place only', () => {

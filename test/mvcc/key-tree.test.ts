@@ -51,8 +51,8 @@ test('descending runs do not make leaves of one key', () => {
   assert.ok(smallest > 5, `a leaf has only ${smallest} keys`);
 });
 
-test('insert, delete and remove in any order keep the rules and the counts', () => {
-  fc.assert(
+test('insert, delete and remove in any order keep the rules and the counts', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.integer({ min: 50, max: 2000 }), (seed, steps) => {
       const random = seededRandom(seed);
       const tree = new KeyTree();
@@ -99,7 +99,7 @@ test('a tree that is emptied is an empty tree', () => {
   assert.equal(tree.live, 0);
 });
 
-test('a tree that was loaded at once is one that insertion could have made', () => {
+test('a tree that was loaded at once is one that insertion could have made', async () => {
   const keys = fc.uniqueArray(fc.nat(1_000_000), { maxLength: 5000, minLength: 0 });
   const check = (numbers: readonly number[], later: number): void => {
     const names = numbers.map((number) => `key/${number.toString(36)}`);
@@ -122,7 +122,7 @@ test('a tree that was loaded at once is one that insertion could have made', () 
     for (const name of names.slice(0, 200)) assert.ok(tree.remove(name));
     assertTreeRules(tree);
   };
-  fc.assert(
+  await fc.assert(
     fc.property(keys, fc.nat(300), (numbers, later) => check(numbers, later)),
     { numRuns: 40 },
   );

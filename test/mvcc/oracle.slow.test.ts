@@ -13,8 +13,7 @@ import { finish, openStore } from './support.js';
 const STEPS = 220;
 
 type Operation =
-  | { kind: 'put'; key: string; value: string }
-  | { kind: 'delete'; start: string; end: string };
+  { kind: 'put'; key: string; value: string } | { kind: 'delete'; start: string; end: string };
 
 /** Puts of different keys, or deletes: etcd refuses to write one key twice in a transaction. */
 function randomOperations(random: Random): Operation[] {

@@ -39,8 +39,8 @@ const latin1 = (text: string): string => Buffer.from(text).toString('latin1');
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 describe('records', () => {
-  it('are written as the generated codec writes them, and read back', () => {
-    fc.assert(
+  it('are written as the generated codec writes them, and read back', async () => {
+    await fc.assert(
       fc.property(fields, (given) => {
         const record = encodeRecord(given);
         const twin = KeyValue.encode({ ...given, key: bytes(given.key) });
@@ -62,8 +62,8 @@ describe('records', () => {
     );
   });
 
-  it('lose their value, or value and lease', () => {
-    fc.assert(
+  it('lose their value, or value and lease', async () => {
+    await fc.assert(
       fc.property(fields, (given) => {
         const record = encodeRecord(given);
         const { key, ...rest } = KeyValue.decode(record);
@@ -74,8 +74,8 @@ describe('records', () => {
     );
   });
 
-  it('become events', () => {
-    fc.assert(
+  it('become events', async () => {
+    await fc.assert(
       fc.property(fields, fc.option(fields), (given, before) => {
         const record = encodeRecord(given);
         const previous = before === null ? undefined : encodeRecord(before);
@@ -100,9 +100,9 @@ describe('records', () => {
 });
 
 describe('revision keys', () => {
-  it('carry main, sub and tombstone, and order as the revisions do', () => {
+  it('carry main, sub and tombstone, and order as the revisions do', async () => {
     const code = fc.nat({ max: 2 ** 31 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.tuple(fc.maxSafeNat(), code), fc.tuple(fc.maxSafeNat(), code), (a, b) => {
         const key = encodeRevisionKey(...a);
         assert.ok(isRevisionKey(key));
@@ -222,8 +222,8 @@ describe('the interval tree', () => {
   const interval = fc.record({ start: key, end: fc.option(key, { nil: undefined }) });
   const action = fc.record({ interval, value: fc.nat(3), isRemoval: fc.boolean() });
 
-  it('finds exactly the intervals around a key, whatever was added and removed', () => {
-    fc.assert(
+  it('finds exactly the intervals around a key, whatever was added and removed', async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 120 }), key, (actions, probe) => {
         const tree = new IntervalTree<string>();
         const model = new Set<string>();

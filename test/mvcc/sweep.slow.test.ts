@@ -24,10 +24,10 @@ async function openBackend(test: TestContext, path = temporaryDirectory(test)): 
 }
 
 describe('the revisions that a compaction keeps', () => {
-  it('are found by who asks in ascending order, whatever order they came in', () => {
+  it('are found by who asks in ascending order, whatever order they came in', async () => {
     const change = fc.record({ main: fc.integer({ min: 1, max: 40 }), code: fc.nat(5) });
     const nameOf = ({ main, code }: { main: number; code: number }): string => `${main}/${code}`;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(change, { selector: nameOf }), (kept) => {
         const collector = new RevisionCollector();
         for (const { main, code } of kept) collector.add(main, code);

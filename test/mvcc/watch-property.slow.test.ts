@@ -186,7 +186,7 @@ function expectedEvents(model: Model, watched: Watched): SeenEvent[] {
 
 test('every watcher gets exactly the events it asked for, in order, however slow it is', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.integer({ min: 10, max: 120 }),
       fc.constantFrom(300, 3000, 1 << 20),

@@ -297,7 +297,7 @@ test('however often it is asked for in one turn, each answer is that of a look a
     startRevision: fc.constantFrom(0, 0, 0, 1, 1_000_000),
     pick: fc.nat(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const sink = new Recorder();
       const stream = store.openWatchStream(sink);

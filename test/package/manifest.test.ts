@@ -52,17 +52,6 @@ test('packages whose files or internals we rely on are pinned', () => {
   }
 });
 
-test('the AWS SDK is pinned, because its later versions drop Node.js 20', () => {
-  const lock = JSON.parse(readFileSync(join(repositoryRoot, 'package-lock.json'), 'utf8'));
-  const isSdk = (name: string): boolean => /@(?:aws|aws-sdk|smithy)\//.test(name);
-  for (const name of Object.keys(manifest.dependencies).filter(isSdk)) {
-    assert.match(manifest.dependencies[name], /^\d+\.\d+\.\d+$/, name);
-  }
-  for (const path of Object.keys(lock.packages).filter(isSdk)) {
-    assert.match(lock.packages[path].engines.node, /^>=(?:18|20)\.0\.0$/, path);
-  }
-});
-
 test('the packages that the bundles leave out load where require takes no ES modules', async () => {
   const kvorum = join(repositoryRoot, 'bin', 'kvorum');
   const flag = '--no-experimental-require-module';

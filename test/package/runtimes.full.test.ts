@@ -7,7 +7,7 @@ import { repositoryRoot } from '../support/repository.js';
 import { Workshop } from './clone.js';
 import { EXAMPLES, UserProject } from './user-project.js';
 
-const TOOLS = ['pnpm@10.34.10', '@yarnpkg/cli-dist@4.19.0', 'bun@1.5.0', 'deno@2.9.6'];
+const TOOLS = ['pnpm@10.34.10', '@yarnpkg/cli-dist@4.19.0', 'bun@1.5.0', 'deno@2.9.10'];
 const PACKAGES = ['etcd3@1.1.2', 'jest@30.5.2', 'vitest@5.1.2', 'vite@8.4.6', 'sinon@22.1.0'];
 
 /** The runners' own five seconds would measure the machine. No other setting is changed. */

@@ -20,11 +20,11 @@ const read = (path: string): string => readFileSync(join(repositoryRoot, path), 
 const jobsOf = (name: string) => parse(read(`.github/workflows/${name}`)).jobs;
 const NODE_OF_IMAGE = /^ARG NODE_VERSION=(\d+)/m.exec(read('Dockerfile'))?.[1];
 
-test('CI runs on the oldest Node.js that the package allows, and on that of the image', () => {
-  const { check, fast } = jobsOf('ci.yml');
+test('CI runs on the oldest Node.js that the package allows, which is that of the image', () => {
+  const { check } = jobsOf('ci.yml');
   const oldest = /\d+/.exec(JSON.parse(read('package.json')).engines.node)?.[0];
   assert.equal(check.container.image, `node:${oldest}-bookworm`);
-  assert.ok(fast.strategy.matrix.node.includes(Number(NODE_OF_IMAGE)));
+  assert.equal(oldest, NODE_OF_IMAGE);
 });
 
 test('a pull request gets the quick run, and a clone that has the commit to compare with', () => {

@@ -90,8 +90,8 @@ const appends: fc.Arbitrary<Message[]> = fc
   });
 
 describe('varints', () => {
-  test('agree with those of big integers', () => {
-    fc.assert(
+  test('agree with those of big integers', async () => {
+    await fc.assert(
       fc.property(number, (value) => {
         const target = Buffer.alloc(10);
         const end = writeVarint(target, 0, value);
@@ -108,16 +108,16 @@ describe('varints', () => {
 });
 
 describe('messages', () => {
-  test('decode to what was encoded', () => {
-    fc.assert(
+  test('decode to what was encoded', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         assert.deepEqual(plain(decodeMessage(encodeMessage(original))), plain(original));
       }),
     );
   });
 
-  test('agree with the generated codec', () => {
-    fc.assert(
+  test('agree with the generated codec', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         const encoded = encodeMessage(original);
         const twin = PlainCodec.decode(encoded);
@@ -160,8 +160,8 @@ describe('streams', () => {
     return messages;
   }
 
-  test('of messages decode to what was encoded, in any slices', () => {
-    fc.assert(
+  test('of messages decode to what was encoded, in any slices', async () => {
+    await fc.assert(
       fc.property(fc.array(message), fc.integer({ min: 1, max: 400 }), (originals, sliceBytes) => {
         const encoder = new MessageStreamEncoder();
         const payload = Buffer.concat(originals.map((one) => encoder.encode(one)));
@@ -171,8 +171,8 @@ describe('streams', () => {
     );
   });
 
-  test('of appends decode to what was encoded, in any slices', () => {
-    fc.assert(
+  test('of appends decode to what was encoded, in any slices', async () => {
+    await fc.assert(
       fc.property(appends, fc.integer({ min: 1, max: 400 }), (originals, sliceBytes) => {
         const encoder = new AppendStreamEncoder();
         const payload = Buffer.concat(originals.map((one) => encoder.encode(one)));
@@ -214,8 +214,8 @@ describe('bad input', () => {
     }
   }
 
-  test('random bytes', () => {
-    fc.assert(
+  test('random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (random) => {
         for (const create of decoders) feed(create(), Buffer.from(random));
         // A plausible length, so that what follows is taken for a message.
@@ -227,13 +227,13 @@ describe('bad input', () => {
     );
   });
 
-  test('recorded streams with flipped bits and missing bytes', () => {
+  test('recorded streams with flipped bits and missing bytes', async () => {
     const streams = recordedStreams().filter((stream) => stream.payload.length > 0);
     const change = fc.record({
       at: fc.double({ min: 0, max: 0.999, noNaN: true }),
       bit: fc.nat(7),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...streams),
         fc.array(change, { minLength: 1, maxLength: 20 }),

@@ -106,13 +106,13 @@ test('versions have three numbers', () => {
     assert.equal(parseVersion(text), undefined);
 });
 
-test('appends of a batch are put in order, all else keeps its place', () => {
+test('appends of a batch are put in order, all else keeps its place', async () => {
   const message = fc.record({
     type: fc.constantFrom(MessageType.append, MessageType.heartbeatResponse),
     term: fc.nat(3),
     index: fc.nat(20),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message), (fields) => {
       const batch = fields.map((one) => createMessage(one));
       const ordered = [...batch];

@@ -351,7 +351,7 @@ describe('hostile connections', { timeout: 60_000 }, () => {
   test('random bodies never reach Raft, nor stop the member', async (t) => {
     const member = await startMember(t);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('/raft', '/raft/snapshot'),
         fc.uint8Array({ maxLength: 200 }),
         async (path, body) => {

@@ -43,7 +43,7 @@ function decoderFor(stream: RecordedStream): StreamDecoder {
 function decodeInSlices(stream: RecordedStream, nextSize: () => number): Message[] {
   const decoder = decoderFor(stream);
   const messages: Message[] = [];
-  for (let start = 0; start < stream.payload.length; ) {
+  for (let start = 0; start < stream.payload.length;) {
     const end = start + nextSize();
     decoder.push(stream.payload.subarray(start, end), messages);
     start = end;

@@ -61,7 +61,7 @@ class Link {
       probeIntervalMs: NEVER_MS,
     };
     const link = new Link(await TestMember.start(LOCAL, t, limits, clock), clock);
-    // Each request gets a timeout when it is opened. Node.js 20 has no diagnostics channel for that moment.
+    // Each request gets a timeout when it is opened.
     const { prototype } = ClientRequest;
     const limit = prototype.setTimeout;
     t.mock.method(prototype, 'setTimeout', function (this: ClientRequest, idleMs: number) {

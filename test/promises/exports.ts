@@ -9,7 +9,7 @@ import {
   type Type,
   TypeFlags,
   type Symbol as TypeSymbol,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import type { Cleanup } from '../support/cleanup.js';
 import { COMPILER_OPTIONS, projectWithPackage } from './project.js';
 
@@ -52,7 +52,7 @@ export function listExports(cleanup: Cleanup): string[] {
   writeFileSync(configFile, JSON.stringify(config));
   const api = new API({ cwd: directory });
   cleanup.after(() => api.close());
-  const checker = api.updateSnapshot({ openProjects: [configFile] }).getProjects()[0]?.checker;
+  const checker = api.createSnapshot({ openProjects: [configFile] }).getProjects()[0]?.checker;
   if (checker === undefined) throw new Error('the compiler has not opened the project');
   return imports.flatMap(({ label, file }) => {
     const module = checker.getSymbolAtPosition(join(directory, file), start.length);

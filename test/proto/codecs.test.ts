@@ -32,7 +32,7 @@ const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 const text = (value: bigint | number): string => String(value);
 
 describe('generated codecs', () => {
-  it('write and read a KeyValue as protobufjs does', () => {
+  it('write and read a KeyValue as protobufjs does', async () => {
     const reference = root.lookupType('mvccpb.KeyValue');
     const keyValue = fc.record(
       {
@@ -45,7 +45,7 @@ describe('generated codecs', () => {
       },
       { noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(keyValue, (message) => {
         const encoded = KeyValue.encode(message);
         assert.deepEqual(KeyValue.decode(encoded), message);
@@ -108,9 +108,9 @@ describe('generated codecs', () => {
     }
   });
 
-  it('refuse or read any bytes, and never crash or hang', () => {
+  it('refuse or read any bytes, and never crash or hang', async () => {
     const types = [PutRequest, TxnRequest, Message, KeyValue, WatchCreateRequest];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...types), fc.uint8Array({ maxLength: 300 }), (type, input) => {
         try {
           type.decode(input);

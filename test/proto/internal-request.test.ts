@@ -16,9 +16,9 @@ const uint16 = fc.nat(0xffff);
 const uint48 = fc.maxSafeNat().map((value) => value % 2 ** 48);
 
 describe('the envelope of log entries', () => {
-  it('is, byte for byte, what the generated codec makes', () => {
+  it('is, byte for byte, what the generated codec makes', async () => {
     const key = fc.uint8Array({ maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(uint16, uint48, key, (prefix, suffix, bytes) => {
         const id = (BigInt(prefix) << 48n) | BigInt(suffix);
         const put = { key: bytes, value: bytes };

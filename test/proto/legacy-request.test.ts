@@ -34,9 +34,9 @@ test('an entry of etcd 3.4 is also read in the later envelope', () => {
   assert.deepEqual(decodeLegacyRequest(wrapped), decodeLegacyRequest(VERSION_ENTRY));
 });
 
-test('whatever is put comes back', () => {
+test('whatever is put comes back', async () => {
   const id = { idPrefix: fc.nat(0xffff), idSuffix: fc.maxSafeNat().map((n) => n % 2 ** 48) };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), fc.string(), fc.record(id), (path, value, { idPrefix, idSuffix }) => {
       const entry = encodeLegacyPut(path, value, idPrefix, idSuffix);
       const read = { method: 'PUT', path, value, idPrefix, idSuffix };
@@ -45,12 +45,12 @@ test('whatever is put comes back', () => {
   );
 });
 
-test('entries of today are not taken for one, nor is anything else', () => {
+test('entries of today are not taken for one, nor is anything else', async () => {
   const put = PutRequest.encode({ key: Buffer.from('PUT'), value: Buffer.from('PUT') });
   const entry = encodeInternalRequest(RequestKind.put, put, 1, 2);
   assert.equal(mayBeLegacyRequest(entry), false);
   assert.equal(decodeLegacyRequest(entry), undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const request = decodeLegacyRequest(bytes);
       if (request !== undefined) assert.match(request.method, /^(PUT|POST|DELETE|QGET|SYNC)$/);

@@ -144,7 +144,7 @@ test('a server is read no faster than its client reads', async (t) => {
   });
   const client = connect({ port: (await startGateway(t, [recordOf(server)])).port });
   client.pause();
-  for (let before = -1; before !== sentBytes; ) {
+  for (let before = -1; before !== sentBytes;) {
     before = sentBytes;
     await new Promise((resolve) => setTimeout(resolve, 300));
   }

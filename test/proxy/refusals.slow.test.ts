@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { constants, createServer } from 'node:http2';
+import { constants, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
@@ -59,7 +59,7 @@ test('a learner answers the reads that it can while no other member is reachable
 test('a write that a member refuses unread is sent once more', async (context) => {
   let refusals = 1;
   let calls = 0;
-  const member = createServer().on('stream', (stream) => {
+  const member = createServer().on('stream', (stream: ServerHttp2Stream) => {
     stream.on('error', () => {});
     if (calls++ < refusals) {
       stream.close(constants.NGHTTP2_REFUSED_STREAM);
@@ -84,7 +84,7 @@ test('a write that a member refuses unread is sent once more', async (context) =
 // A member that the cancellation does not reach would otherwise repeat the write under the next leader.
 test("a member gets the deadline of a write's client", async (context) => {
   const timeouts: string[] = [];
-  const member = createServer().on('stream', (stream, headers) => {
+  const member = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
     if (headers[':path'] === KV.methods.put.path) timeouts.push(String(headers['grpc-timeout']));
     stream.on('error', () => {});
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });

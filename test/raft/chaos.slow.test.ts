@@ -42,9 +42,9 @@ const tape = (length: number) =>
   fc.array(fc.nat(0xffff_ffff), { minLength: length / 2, maxLength: length, size: 'max' });
 
 function check(name: string, plan: fc.Arbitrary<ChaosPlan>, { minFollowerCommits = 0 } = {}): void {
-  test(name, (t) => {
+  test(name, async (t) => {
     let followerCommits = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(plan, (chosen) => {
         const chaos = new Chaos(chosen);
         chaos.run();

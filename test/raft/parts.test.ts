@@ -51,7 +51,7 @@ test('an empty change of several leaves the joint state and may come without any
   assert.deepEqual(decodeConfChangeV2(encodeConfChange(leave)), leave);
 });
 
-test('configuration changes come back as they went', () => {
+test('configuration changes come back as they went', async () => {
   const single = fc.record({ type, nodeId: id64 }, { noNullPrototype: true });
   const v1 = fc.record({ id: id64, type, nodeId: id64, context });
   const v2 = fc.record({
@@ -60,7 +60,7 @@ test('configuration changes come back as they went', () => {
     context,
   });
   const plain = (change: AnyConfChange) => ({ ...change, context: hex(change.context) });
-  fc.assert(
+  await fc.assert(
     fc.property(v1, v2, (one, several) => {
       assert.deepEqual(plain(decodeConfChange(encodeConfChange(one))), plain(one));
       assert.deepEqual(plain(decodeConfChangeV2(encodeConfChange(several))), plain(several));
@@ -69,7 +69,7 @@ test('configuration changes come back as they went', () => {
   );
 });
 
-test('bytes that are no configuration change give an error, never another', () => {
+test('bytes that are no configuration change give an error, never another', async () => {
   const valid = encodeConfChange({
     transition: ConfChangeTransition.jointExplicit,
     changes: [{ type: ConfChangeType.removeNode, nodeId: 300n }],
@@ -82,7 +82,7 @@ test('bytes that are no configuration change give an error, never another', () =
       copy[position] = value;
       return copy.subarray(0, end);
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 40 }), flipped), (data) => {
       for (const decode of [decodeConfChange, decodeConfChangeV2]) {
         try {
@@ -105,8 +105,8 @@ test('unknown fields are skipped', () => {
   assert.deepEqual([kind, nodeId], [ConfChangeType.updateNode, 3n]);
 });
 
-test('the majority index equals counting', () => {
-  fc.assert(
+test('the majority index equals counting', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (indexes) => {
       const reached = (index: number): boolean =>
         indexes.filter((other) => other >= index).length > indexes.length / 2;
@@ -117,10 +117,10 @@ test('the majority index equals counting', () => {
   );
 });
 
-test('two quorums of a joint configuration always share a voter', () => {
+test('two quorums of a joint configuration always share a voter', async () => {
   const set = fc.uniqueArray(fc.bigInt({ min: 1n, max: 6n }), { minLength: 1, maxLength: 5 });
   const yes = fc.uniqueArray(fc.bigInt({ min: 1n, max: 6n }));
-  fc.assert(
+  await fc.assert(
     fc.property(set, set, yes, yes, (incoming, outgoing, left, right) => {
       const won = (granted: readonly bigint[]): boolean => {
         const votes = new Map(granted.map((id) => [id, true]));
@@ -138,7 +138,7 @@ test('two quorums of a joint configuration always share a voter', () => {
 
 const LIMITS = { maxMessages: 10, maxBytes: Number.POSITIVE_INFINITY };
 
-test('any changes lead from valid to valid; a joint way ends where the simple way ends', () => {
+test('any changes lead from valid to valid; a joint way ends where the simple way ends', async () => {
   const single = fc.record({ type, nodeId: fc.bigInt({ min: 0n, max: 5n }) });
   const options = { lastIndex: 9, limits: LIMITS };
   const apply = (from: Membership, change: Parameters<typeof changeMembership>[1]) => {
@@ -149,7 +149,7 @@ test('any changes lead from valid to valid; a joint way ends where the simple wa
       return undefined;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(single, { minLength: 1, maxLength: 12 }), (steps) => {
       let membership = restoreMembership({ ...EMPTY_CONF_STATE, voters: [1n] }, options);
       for (const step of steps) {
@@ -202,13 +202,13 @@ test('stored configurations that contradict themselves are not taken', () => {
   }
 });
 
-test('inflights equal a plain queue, within both limits', () => {
+test('inflights equal a plain queue, within both limits', async () => {
   const step = fc.oneof(fc.record({ add: fc.nat(30) }), fc.record({ free: fc.nat(10) }));
   const limits = fc.record({
     maxMessages: fc.integer({ min: 1, max: 40 }),
     maxBytes: fc.constantFrom(50, Number.POSITIVE_INFINITY),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(limits, fc.array(step, { maxLength: 200 }), (limit, steps) => {
       const inflights = new Inflights(limit);
       let queue: { index: number; size: number }[] = [];

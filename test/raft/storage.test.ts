@@ -94,13 +94,13 @@ class PlainLog {
   }
 }
 
-test('memory storage equals its plain twin, over thousands of entries and compactions', () => {
+test('memory storage equals its plain twin, over thousands of entries and compactions', async () => {
   const step = fc.record({
     back: fc.nat(20),
     count: fc.integer({ min: 1, max: 300 }),
     compact: fc.nat(100),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), (steps) => {
       const storage = new MemoryStorage();
       const twin = new PlainLog();
@@ -215,14 +215,14 @@ test('a restart takes as committed what was compacted or applied, whatever was w
   assert.throws(() => short.load(5, 0), RaftInvariantError);
 });
 
-test('the conflict search equals a walk down the log', () => {
+test('the conflict search equals a walk down the log', async () => {
   const log = fc.record({
     terms: fc.array(fc.nat(3), { minLength: 1, maxLength: 30 }),
     compact: fc.nat(30),
     unstable: fc.nat(5),
   });
   const query = fc.record({ index: fc.nat(40), term: fc.nat(8) });
-  fc.assert(
+  await fc.assert(
     fc.property(log, fc.array(query, { minLength: 10 }), (shape, queries) => {
       let term = 1;
       const terms = shape.terms.map((rise) => {

@@ -98,7 +98,7 @@ class Pair {
   }
 
   settle(): void {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       const sent = [...this.first.work(), ...this.second.work()];
       const arriving = sent.filter((message) => message.to < 3n && !this.loses(message));
       for (const each of arriving) (each.to === 1n ? this.first : this.second).node.step(each);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import * as rules from '../../src/server/space/space-state.js';
 import { roomFor } from '../../src/storage/space-budget.js';
+import fc from '../support/fast-check.js';
 
 const MIB = 2 ** 20;
 const { CHECK_MS, FULL_AFTER_MS, PATIENCE_MS } = rules;
@@ -150,7 +150,7 @@ test('a leader hands over only to a quorum that is better off', () => {
   assert.deepEqual(successors(CHECK_MS, { ...large, quorumSize: 1 }), [3n]);
 });
 
-test('whatever is measured, the invariants hold, and a member that is well ends up in service', () => {
+test('whatever is measured, the invariants hold, and a member that is well ends up in service', async () => {
   const facts = fc.record({
     freeMib: fc.constantFrom(0, 13, 20, 30, 50, 60, 300),
     wantedBytes: fc.constantFrom(0, 0, 100 * MIB),
@@ -162,7 +162,7 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
     others: fc.subarray([other(2n, 'full'), other(3n, 'ample')]),
   });
   const steps = fc.array(fc.tuple(fc.constantFrom(CHECK_MS, 500, 3500), facts));
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const last = all.reduce<rules.SpaceCondition>(
         (from, [ms, each]) => after(ms, each, from),

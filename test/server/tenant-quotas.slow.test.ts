@@ -137,7 +137,7 @@ test('what a member catches up with after a start does not count as new writes',
   t.after(() => client.close());
   await client.put('kvorum/quotas//a/', '{"writesPerSecond":100}');
   await restart(() => member.stop());
-  for (let written = 0; written < 250; ) {
+  for (let written = 0; written < 250;) {
     const put = client.put('/a/1', '');
     await put.then(() => written++).catch(() => pause(20));
   }

@@ -155,7 +155,7 @@ export class SimFile {
     sizeBytes: number,
     visit: (page: number, from: number, to: number, offset: number) => void,
   ): void {
-    for (let offset = 0; offset < sizeBytes; ) {
+    for (let offset = 0; offset < sizeBytes;) {
       const at = position + offset;
       const from = at % PAGE_BYTES;
       const to = Math.min(PAGE_BYTES, from + sizeBytes - offset);

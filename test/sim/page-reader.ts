@@ -63,7 +63,7 @@ export class PageReader {
     const records: string[] = [];
     const totals = new Set<number>();
     let revision = 0;
-    for (let key = FROM_FIRST; ; ) {
+    for (let key = FROM_FIRST; ;) {
       const { header, kvs, more, count } = await this.#page(key, revision);
       totals.add(records.length + count);
       revision ||= header?.revision ?? 0;

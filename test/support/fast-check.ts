@@ -1,5 +1,5 @@
 /** fast-check with the seed of the run. A failure prints it; KVORUM_TEST_SEED repeats it. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { seed } from './seed.js';
 
 fc.configureGlobal({ seed });

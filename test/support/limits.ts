@@ -62,7 +62,7 @@ export function drawLimits(seed: number | string, percent: number, given: Limits
     return isWanted ? [{ knob: each, value: dice.oneOf(each.small) }] : [];
   });
   // A value that breaks a relation may fit once another knob is small.
-  for (let count = Number.POSITIVE_INFINITY; wanted.length < count; ) {
+  for (let count = Number.POSITIVE_INFINITY; wanted.length < count;) {
     count = wanted.length;
     wanted = wanted.filter(({ knob, value }) => {
       Object.assign(knob, { value });

@@ -3,7 +3,7 @@ import { constants } from 'node:os';
 const errno = -(constants.errno.EDQUOT ?? 122);
 const UNKNOWN = `Unknown system error ${errno}`;
 
-/** A write beyond a quota: from most calls of Node 20 to 26, from `writeSync`, and once libuv knows the code. */
+/** A write beyond a quota: from most calls of Node.js, from `writeSync`, and once libuv knows the code. */
 export const NODE_QUOTA_ERRORS = [
   [UNKNOWN, UNKNOWN],
   ['UNKNOWN', 'unknown error'],

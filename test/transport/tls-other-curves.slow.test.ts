@@ -1,4 +1,4 @@
-/** Node.js 24 and 26 end the process when they describe a key on a curve without a NIST name. */
+/** Node.js ends the process when it describes a key on a curve without a NIST name. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

@@ -81,7 +81,7 @@ export class DirectoryStorage implements BackupStorage {
       throw new MissingFileError(`${name} is missing`);
     });
     try {
-      for (let position = 0; ; ) {
+      for (let position = 0; ;) {
         const block = Buffer.allocUnsafe(READ_BYTES.value);
         const count = await file.read(block, 0, READ_BYTES.value, position);
         if (count === 0) return;

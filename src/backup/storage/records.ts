@@ -12,8 +12,7 @@ export interface VersionedRecord {
 
 /** `conflict`: nothing was written, because somebody else has changed the record or is doing so. */
 export type Replacement =
-  | { readonly outcome: 'replaced'; readonly version: string }
-  | { readonly outcome: 'conflict' };
+  { readonly outcome: 'replaced'; readonly version: string } | { readonly outcome: 'conflict' };
 
 /**
  * Small records in a bucket or directory, which are replaced by compare-and-swap. They are not

@@ -5,10 +5,10 @@ import { connect, isIP, type LookupFunction, Socket } from 'node:net';
 import { type Clock, systemClock } from '../clock.js';
 import { systemNames } from '../system-names.js';
 
-/** Newer releases of Node.js also take the interval and the number of probes. */
+/** Whether the runtime also takes the interval and the number of probes, as Node.js 26.10 does. */
 export const CAN_SPACE_PROBES = Socket.prototype.setKeepAlive.length >= 4;
 /**
- * How long a connection is silent before the first keepalive probe; in etcd 30 s. An older Node.js closes a connection
+ * How long a connection is silent before the first keepalive probe; in etcd 30 s. Another runtime closes a connection
  * after only 10 s of unanswered probes. It therefore waits 3 minutes, so that a short outage hits few connections. A
  * longer wait would let some load balancers forget them.
  */

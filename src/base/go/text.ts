@@ -35,7 +35,7 @@ export function goQuote(text: string): string {
 export function quoteBytes(bytes: Buffer): string {
   if (isUtf8(bytes)) return goQuote(bytes.toString());
   let quoted = '';
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const sizeBytes = runeLength(bytes, offset);
     if (sizeBytes <= 1) quoted += quoteByte(bytes[offset] ?? 0);
     else quoted += goQuote(bytes.toString('utf8', offset, offset + sizeBytes)).slice(1, -1);

@@ -130,7 +130,7 @@ export class Connection {
     timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<Response> {
     const deadlineMs = performance.now() + timeoutMs;
-    for (let logins = 0, isRepeated = false; ; ) {
+    for (let logins = 0, isRepeated = false; ;) {
       try {
         return await this.#call(method, request, deadlineMs);
       } catch (error) {

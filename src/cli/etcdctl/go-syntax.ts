@@ -36,7 +36,7 @@ function bytesOfEscape(
 /** Decodes the content of a Go string literal; undefined if an escape is invalid. */
 function unescapeBody(body: string): Buffer | undefined {
   const parts: Buffer[] = [];
-  for (let index = 0; index < body.length; ) {
+  for (let index = 0; index < body.length;) {
     if (body[index] !== '\\') {
       const next = body.indexOf('\\', index);
       const end = next < 0 ? body.length : next;

@@ -114,7 +114,7 @@ export class HistoryState implements State {
         if (!(error instanceof CallError)) throw error;
       }
     }
-    for (let limit = 1; !key.equals(range.rangeEnd) || key === range.key; ) {
+    for (let limit = 1; !key.equals(range.rangeEnd) || key === range.key;) {
       const { kvs, more } = await this.range({ ...range, key, keysOnly, limit });
       yield kvs;
       const last = kvs.at(-1);

@@ -93,7 +93,7 @@ class Splitter {
   #isEscaped = false;
 
   *take(text: string): Generator<JsonObject> {
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const inner = this.#open.at(-1) ?? 'list';
       const pattern = inner === 'list' ? IN_LIST : this.#isInString ? IN_STRING : IN_OBJECT;
       pattern.lastIndex = this.#isEscaped ? at + 1 : at;

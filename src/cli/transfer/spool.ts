@@ -70,7 +70,7 @@ export class FileSpool implements Spool {
 }
 
 function* recordsOf(block: Buffer): Generator<Buffer> {
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const start = at + LENGTH_BYTES;
     at = start + block.readUInt32LE(at);
     yield block.subarray(start, at);

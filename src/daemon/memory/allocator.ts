@@ -36,7 +36,7 @@ export function tuneAllocator(
   }
 }
 
-/** Undefined without glibc, before Node.js 26, and where `node:ffi` is switched off or not permitted. */
+/** Undefined without glibc, and where `node:ffi` is missing, switched off or not permitted. */
 export function openAllocator(): Allocator | undefined {
   const { emitWarning } = process;
   // The module calls itself experimental, which is nothing that an operator can act on.

@@ -184,7 +184,7 @@ export class Protection {
     const orphans = new Map<string, Harm>();
     this.#markNeededOwners();
     // An orphan may own others in turn.
-    for (let known = -1; known < orphans.size; ) {
+    for (let known = -1; known < orphans.size;) {
       known = orphans.size;
       for (const [key, adoption] of this.#adoptions) {
         if (!(await this.#lacksOwner(adoption, successors))) continue;

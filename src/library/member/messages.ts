@@ -21,9 +21,7 @@ export type ServingReport = Pick<RunningServer, 'pageUrls'>;
 
 /** Messages to the thread. The first one names the members of the cluster. */
 export type MemberOrder =
-  | { readonly initialCluster: string }
-  | { readonly order: 'stop' }
-  | MemberQuestion;
+  { readonly initialCluster: string } | { readonly order: 'stop' } | MemberQuestion;
 
 /** A request to the thread, with the port for its response. */
 export interface MemberQuestion {

@@ -61,7 +61,7 @@ export function* encodeIndex(tree: KeyTree, revision: number): Generator<Buffer,
   const encoder = new ItemEncoder(tree);
   let leaf: LeafNode | undefined = tree.seek('').leaf;
   let keys = 0;
-  for (let index = 0; leaf !== undefined; ) {
+  for (let index = 0; leaf !== undefined;) {
     if (index >= leaf.length) {
       leaf = leaf.next;
       index = 0;

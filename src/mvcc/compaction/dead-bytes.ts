@@ -70,7 +70,7 @@ function placeOf(key: Buffer, laterCodes = 0): Place {
 /** The last of the ascending places that is not after this one; 0 if there is none. */
 function lastStartNotAfter(starts: readonly Place[], main: number, code: number): number {
   let low = 0;
-  for (let high = starts.length - 1; low < high; ) {
+  for (let high = starts.length - 1; low < high;) {
     const middle = (low + high + 1) >>> 1;
     const start = starts[middle] as Place;
     if (start.main < main || (start.main === main && start.code <= code)) low = middle;

@@ -40,8 +40,7 @@ export interface KeySummary {
 }
 
 export type BrowseItem =
-  | { readonly child: string; readonly keys: number }
-  | { readonly key: KeySummary };
+  { readonly child: string; readonly keys: number } | { readonly key: KeySummary };
 
 export interface BrowsePage {
   readonly revision: number;

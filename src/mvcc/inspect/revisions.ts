@@ -51,7 +51,7 @@ export function* findRevisions(
   const newest = new NewestRevisions(limit + 1, Math.max(after, compactedRevision), last);
   const range = keyRange(options.start, options.end);
   const end = range.single ? `${range.start}\0` : (range.end ?? endOfPrefix(''));
-  for (let next: string | undefined = range.start; next !== undefined && next < end; ) {
+  for (let next: string | undefined = range.start; next !== undefined && next < end;) {
     // The tree may have changed since the last turn.
     const { leaf, index } = space.tree.seek(next);
     const stop = leaf.stopAt(end);

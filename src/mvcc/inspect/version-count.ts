@@ -50,7 +50,7 @@ export class VersionCount {
 
   /** The key has versions after the compacted revision, so its row stays while they are counted. */
   *addOlder(usage: PrefixUsage, first: OlderVersions): Steps<void> {
-    for (let older: OlderVersions | undefined = first; older !== undefined; ) {
+    for (let older: OlderVersions | undefined = first; older !== undefined;) {
       if (this.#slice.isUsedUp) yield;
       const { entry, main, sized }: OlderVersions = older;
       older = this.#addVersions(usage, entry, entry.countBefore(main, sized));

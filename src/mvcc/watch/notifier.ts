@@ -191,7 +191,7 @@ export class Notifier {
   }
 
   *#stepsOfQueue(begun: Generator<void, void>): Generator<void, void> {
-    for (let steps = begun; ; ) {
+    for (let steps = begun; ;) {
       yield* steps;
       this.#waitingChanges -= this.#waiting.shift()?.listedChanges?.length ?? 1;
       const [next] = this.#waiting;
@@ -237,7 +237,7 @@ export class Notifier {
     const watchers: Watcher[] = [];
     this.#dependencies.synced.collect(change.key, watchers);
     const event = this.#eventOf(change);
-    for (let at = 0; at < watchers.length; ) {
+    for (let at = 0; at < watchers.length;) {
       if (this.#workLeft <= 0) yield;
       const some = watchers.slice(at, at + this.#workLeft);
       at += some.length;

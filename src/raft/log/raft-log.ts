@@ -295,7 +295,7 @@ export class RaftLog {
   /** The index of the first configuration change up to `index` that matters and is not applied yet. */
   unappliedConfChange(index: number, matters = (_: Entry): boolean => true): number | undefined {
     const high = Math.min(index, this.lastIndex()) + 1;
-    for (let low = this.#applied + 1; low < high; ) {
+    for (let low = this.#applied + 1; low < high;) {
       const page = this.slice(low, high, this.#maxApplyingBytes);
       if (page === undefined || page.length === 0) {
         throw new RaftInvariantError(`unapplied entry ${low} is not in the log`);

@@ -71,7 +71,7 @@ export class SnapshotFile {
     const contentBytes = this.#fileBytes - DIGEST_BYTES;
     const hash = createHash('sha256');
     const block = Buffer.allocUnsafe(READ_BYTES.value);
-    for (let position = 0; position < contentBytes; ) {
+    for (let position = 0; position < contentBytes;) {
       const wanted = Math.min(READ_BYTES.value, contentBytes - position);
       const count = await this.#file.read(block, 0, wanted, position);
       if (count === 0) throw new RestoreError(`${this.path} was truncated while it was read`);

@@ -92,9 +92,4 @@ export interface Alarm {
 }
 
 export type ApplyResult =
-  | OpResult
-  | CompactionResult
-  | LeaseGrantResult
-  | PlainResult
-  | LoginResult
-  | AlarmResult;
+  OpResult | CompactionResult | LeaseGrantResult | PlainResult | LoginResult | AlarmResult;

@@ -125,7 +125,7 @@ export class ValueSort {
   *order(): Steps<Uint32Array> {
     let runs: Uint32Array[] = [];
     const all = this.#allPositions();
-    for (let first = 0; first < all.length; ) {
+    for (let first = 0; first < all.length;) {
       const values = yield* this.#load(all.subarray(first), this.#runBytes);
       const { length } = values.records;
       const compare = (a: number, b: number): number => this.#sign * values.compare(a, values, b);
@@ -191,7 +191,7 @@ export class ValueSort {
   /** Keeps the run with the first record at the end of the queue. */
   #enqueue(queue: Run[], run: Run): void {
     let low = 0;
-    for (let high = queue.length; low < high; ) {
+    for (let high = queue.length; low < high;) {
       const middle = (low + high) >>> 1;
       const other = queue[middle] as Run;
       const order = this.#sign * run.piece.compare(run.inPiece, other.piece, other.inPiece);

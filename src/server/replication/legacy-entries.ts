@@ -19,8 +19,7 @@ const VERSION_PATH = '/0/version';
 
 /** The requests that etcd before 3.5 has only in the legacy form. */
 export type KindWithLegacyForm =
-  | typeof RequestKind.clusterVersionSet
-  | typeof RequestKind.clusterMemberAttrSet;
+  typeof RequestKind.clusterVersionSet | typeof RequestKind.clusterMemberAttrSet;
 
 /**
  * Converts a request to etcd's old v2 store to a current request. Undefined if it has no effect any more:

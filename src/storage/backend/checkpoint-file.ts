@@ -131,7 +131,7 @@ export class CheckpointFile {
         return bytes;
       };
       let crc = 0;
-      for (let position = 0; position < sizeBytes; ) {
+      for (let position = 0; position < sizeBytes;) {
         const frame = await readAt(position, FRAME_BYTES);
         const block = await readAt(position + FRAME_BYTES, frame.readUInt32BE(0));
         crc = crc32c(block, crc);

@@ -105,7 +105,7 @@ export class DeletedKeys {
     const keys = changes.map(([key]) => Buffer.from(key, 'latin1'));
     const parts: (readonly Uint8Array[])[] = [];
     let copied = 0;
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       const index = Math.max(0, this.#chunkOf(keys[at] as Buffer));
       const next = this.chunks[index + 1];
       const edit = new ChunkEdit(this.chunks[index] ?? new Uint8Array(0));
@@ -124,7 +124,7 @@ export class DeletedKeys {
   /** The last chunk that begins at or before the key; -1 if there is none. */
   #chunkOf(key: Uint8Array): number {
     let low = 0;
-    for (let high = this.chunks.length; low < high; ) {
+    for (let high = this.chunks.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (compareAt(this.chunks[middle] as Uint8Array, 0, key) <= 0) low = middle + 1;
       else high = middle;

@@ -34,7 +34,7 @@ export async function removeOldMetadata(database: SplitDatabase): Promise<void> 
     firstKey.compare(KEY_BUCKET.lt) < 0 && lastKey.compare(KEY_BUCKET.gte) > 0;
   if (old.length === 0 || old.some(isMixed)) return;
   for (const side of SIDES) {
-    for (let { gte } = side; !gte.equals(side.lt); ) {
+    for (let { gte } = side; !gte.equals(side.lt);) {
       const keys = await firstKeys(revisions, { gte, lt: side.lt });
       const lt = keys[KEYS_PER_STEP.value] ?? side.lt;
       await assertRoom(revisions, { gte, lt });

@@ -9,7 +9,7 @@ export function* putsAfter(
   { gte, lt }: ScanRange,
 ): Generator<[Buffer, Buffer][]> {
   for (const buffer of buffers) {
-    for (let at = 0; at < buffer.recordCount; ) {
+    for (let at = 0; at < buffer.recordCount;) {
       const batch: [Buffer, Buffer][] = [];
       const end = Math.min(buffer.recordCount, at + BATCH_PAIRS.value);
       for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES.value; at++) {

@@ -179,7 +179,7 @@ export class WriteBuffer {
     if (position >= this.#packedRecords) return this.#unpacked(position - this.#packedRecords);
     const starts = this.#packStarts;
     let low = 0;
-    for (let high = starts.length - 1; low < high; ) {
+    for (let high = starts.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1;
       if ((starts[middle] as number) <= position) low = middle;
       else high = middle - 1;

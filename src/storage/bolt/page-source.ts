@@ -97,7 +97,7 @@ export class PageSource {
     const { pageSizeBytes } = this.#options;
     const bytes = Buffer.allocUnsafeSlow(pages * pageSizeBytes);
     const offset = page * pageSizeBytes;
-    for (let filled = 0; filled < bytes.length; ) {
+    for (let filled = 0; filled < bytes.length;) {
       const count = await this.#file.read(bytes, filled, bytes.length - filled, offset + filled);
       if (count === 0) throw new BoltCorruptError('the file ends in it', page);
       filled += count;

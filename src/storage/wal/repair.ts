@@ -73,7 +73,7 @@ async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
     const target = await disk.open(to, 'create');
     try {
       const chunk = Buffer.allocUnsafeSlow(COPY_CHUNK_BYTES);
-      for (let position = 0; ; ) {
+      for (let position = 0; ;) {
         const count = await source.read(chunk, 0, chunk.length, position);
         if (count === 0) break;
         const at = position;

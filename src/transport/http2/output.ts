@@ -90,7 +90,7 @@ export class Output {
 
   /** Appends the next `count` bytes of a source, which writes them directly into the pooled chunks. */
   fill(source: MessageSource, count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const chunk = this.reserve(1);
       const length = Math.min(left, CHUNK_BYTES.value - this.#end);
       source.read(chunk, this.#end, length);

@@ -1,10 +1,10 @@
-import type { X509Certificate } from 'node:crypto';
+import { createHash, type X509Certificate } from 'node:crypto';
 import type { Clock } from '../../base/clock.js';
 import type { CaPool } from './ca-pool.js';
 import { readCertificate } from './certificate.js';
 import { findChain, type Role } from './chain.js';
 import { TlsError } from './errors.js';
-import { type HandshakenSocket, keyOf, SentCertificates } from './sent-certificates.js';
+import { type HandshakenSocket, sentCertificates } from './sent-certificates.js';
 import { type WarningLog, warnAboutToleratedFlaw } from './tolerated-flaws.js';
 
 /**
@@ -30,15 +30,13 @@ export class Verifier {
   readonly #role: Role;
   readonly #clock: Pick<Clock, 'unixMs'>;
   readonly #log: WarningLog | undefined;
-  readonly #sent: SentCertificates;
   readonly #known = new Map<string, Verified>();
 
-  constructor(cas: CaPool, role: Role, clock: Pick<Clock, 'unixMs' | 'nowMs'>, log?: WarningLog) {
+  constructor(cas: CaPool, role: Role, clock: Pick<Clock, 'unixMs'>, log?: WarningLog) {
     this.#cas = cas;
     this.#role = role;
     this.#clock = clock;
     this.#log = log;
-    this.#sent = new SentCertificates(clock);
   }
 
   /**
@@ -46,11 +44,9 @@ export class Verifier {
    * @throws TlsError in Go's wording
    */
   verify(socket: HandshakenSocket, check?: (verified: Verified) => void): X509Certificate {
-    return this.#sent.present(socket, (sent) => {
-      const verified = this.judge(sent);
-      check?.(verified);
-      return verified.leaf;
-    });
+    const verified = this.judge(sentCertificates(socket));
+    check?.(verified);
+    return verified.leaf;
   }
 
   /**
@@ -59,7 +55,8 @@ export class Verifier {
    */
   judge(sent: readonly Buffer[]): Verified {
     const unixMs = this.#clock.unixMs();
-    const key = keyOf(sent);
+    // Each encoded certificate begins with its length, so different lists have different bytes.
+    const key = createHash('sha256').update(Buffer.concat(sent)).digest('base64');
     const known = this.#known.get(key);
     if (known && known.notBeforeMs <= unixMs && unixMs <= known.notAfterMs) return known;
     try {

@@ -51,7 +51,7 @@ describe('a file of keys', () => {
       )
       .map(([key, value, lease]) => ({ key, value, lease }));
     await fc.assert(
-      fc.asyncProperty(fc.array(entry), fc.integer({ min: 1, max: 99 }), async (entries, size) => {
+      fc.property(fc.array(entry), fc.integer({ min: 1, max: 99 }), async (entries, size) => {
         const file = firstLine(1) + entries.map(lineOf).join('') + lastLine(entries.length);
         assert.deepEqual(await read(file, size), entries);
         assert.doesNotMatch(file, /[^\P{Cc}\n]|\u2028|\ufeff/u);

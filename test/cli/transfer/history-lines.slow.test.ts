@@ -54,7 +54,7 @@ describe('a printed line', () => {
       { weight: 1, arbitrary: fc.constant('range' as const) },
     );
     let [round, undone, kept] = [0, 0, 0];
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step, { minLength: 2, maxLength: 8, size: 'max' }),
       fc.array(fc.tuple(fc.nat(), fc.option(step)), { minLength: 4, maxLength: 4 }),
       async (steps, undos) => {

@@ -174,7 +174,7 @@ describe('an undo', () => {
   it("takes the exact time of a backup's mark, though more writes have followed", async () => {
     const revisions = [];
     // Several marks, with writes in between.
-    for (const startMs = Date.now(); revisions.length < 9 || Date.now() - startMs < 500; )
+    for (const startMs = Date.now(); revisions.length < 9 || Date.now() - startMs < 500;)
       revisions.push(await store.put({ '/busy': `${revisions.length}` }));
     await untilSaved(`file://${backup}`, revisions.at(-1) ?? 0);
     const { stderr } = await store.run(`export /busy --rev=${revisions[0]} --from=${backup}`);

@@ -51,7 +51,7 @@ export function checkLinearizability<State, Input>(
   const stack: { entry: Entry; stateBefore: State }[] = [];
   let state = model.initial;
   let entry = head.next;
-  for (let steps = 0; required > 0; ) {
+  for (let steps = 0; required > 0;) {
     const input = entry === undefined ? undefined : operations[entry.operation]?.input;
     if (entry?.matching !== undefined && input !== undefined) {
       if (++steps > stepLimit) return 'exhausted';

@@ -83,7 +83,7 @@ export class Watcher {
       if (this.options.asksForProgress) stream.send({ progressRequest: {} });
     }, PROGRESS_EVERY_MS);
     const { wanders, stayMs = [100, 1200] } = this.options;
-    for (let last = -1; last < this.revisions.last && !this.isStopping; ) {
+    for (let last = -1; last < this.revisions.last && !this.isStopping;) {
       last = this.revisions.last;
       await this.pause(wanders ? this.dice.between(...stayMs) : 2500);
       if (wanders || stream.stream.ending !== undefined) break;

@@ -43,7 +43,7 @@ export function damageDer(dice: Dice, bytes: Buffer): Buffer {
 /** None, unless the bytes consist of whole elements. */
 function elementsOf(bytes: Buffer): { tag: number; content: Buffer; whole: Buffer }[] {
   const elements = [];
-  for (let rest = bytes; rest.length > 0; ) {
+  for (let rest = bytes; rest.length > 0;) {
     const [tag = 0, first = 0, second = 0, third = 0] = rest;
     const start = first === 0x82 ? 4 : first === 0x81 ? 3 : 2;
     const end = start + (first === 0x82 ? second * 256 + third : first === 0x81 ? second : first);

@@ -101,7 +101,7 @@ export interface Frame {
 /** The records of a log file that is whole. */
 export function framesOf(bytes: Buffer): Frame[] {
   const frames: Frame[] = [];
-  for (let start = 0; start + FRAME_BYTES <= bytes.length; ) {
+  for (let start = 0; start + FRAME_BYTES <= bytes.length;) {
     const length = bytes.readBigUInt64LE(start);
     if (length === 0n) break;
     const recordBytes = Number(length & 0xff_ffff_ffff_ffffn);

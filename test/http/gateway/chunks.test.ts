@@ -69,7 +69,7 @@ async function bodyOf(t: TestContext, messages: readonly Message[], request = RE
 
 function chunksOf(body: Buffer): string[] {
   const chunks: string[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const start = body.indexOf('\r\n', at) + 2;
     const end = start + Number.parseInt(body.toString('latin1', at, start), 16);
     assert.ok(end >= start, `no chunk begins at byte ${at}`);

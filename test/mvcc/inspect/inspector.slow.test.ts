@@ -97,7 +97,7 @@ async function compareHistory(store: MvccStore, model: Model, random: Random): P
   const ask = (limit: number, before: number) =>
     store.inspector.history({ key, limit, before, maxBytes: 1000, keysOnly: false }, HERE);
   const versions = [];
-  for (let before = 0; ; ) {
+  for (let before = 0; ;) {
     const page = await ask(1 + random.below(4), before);
     versions.push(...page.versions);
     before = versions.at(-1)?.revision ?? 0;
@@ -110,7 +110,7 @@ async function compareHistory(store: MvccStore, model: Model, random: Random): P
 /** Reads all pages of an answer; `ask` gives one, and where the next begins. */
 async function allPages(ask: (from: string) => Promise<{ lines: string[]; next: string }>) {
   const lines: string[] = [];
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const page = await ask(from);
     lines.push(...page.lines);
     from = page.next;
@@ -156,7 +156,7 @@ function change(store: MvccStore, model: Model, random: Random): void {
 
 it('random histories are told as their slow twin tells them, while others write and compact', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), async (seed) => {
+    fc.property(fc.integer(), async (seed) => {
       const random = seededRandom(seed);
       const store = await openStore(new MemoryStore(), { sliceWork: 1 + random.below(4) });
       const model = new Model();

@@ -195,7 +195,7 @@ export class InteractionEnvironment {
 
   /** Does everything there is to do for these nodes until nothing is left. */
   stabilize(nodes: readonly ScenarioNode[]): void {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       const each = (title: string, due: (node: ScenarioNode) => boolean, work: Work): void => {
         for (const node of nodes) {

@@ -328,7 +328,7 @@ export function search(bounds: Bounds): Search {
   const record = { term: 0, members: BOTH };
   const start: State = { members: [member(), member()], record, committed: [] };
   const seen = new Set([keyOf(start)]);
-  for (let level: Visit[] = [{ state: start, step: '', before: undefined }]; level.length > 0; ) {
+  for (let level: Visit[] = [{ state: start, step: '', before: undefined }]; level.length > 0;) {
     const next: Visit[] = [];
     for (const before of level) {
       const violation = expand(before, bounds, (visit) => {

@@ -40,7 +40,7 @@ function writeAndCompact(store: MvccStore, model: Model): void {
 
 test('a transaction is answered after it as if each operation had been answered in it', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.boolean(), async (seed, isTrampled) => {
+    fc.property(fc.nat(), fc.boolean(), async (seed, isTrampled) => {
       const requests = new RandomRequests(seededRandom(seed));
       const model = new Model();
       const store = await openStore(new MemoryStore(), SMALL_SLICES);
@@ -78,7 +78,7 @@ function pathOf({ succeeded, ops }: TxnTrace): TxnPath {
 
 test('a read-only transaction sees the state of its call, whatever is written meanwhile', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), async (seed) => {
+    fc.property(fc.nat(), async (seed) => {
       const requests = new RandomRequests(seededRandom(seed));
       const model = new Model();
       const store = await openStore(new MemoryStore(), SMALL_SLICES);

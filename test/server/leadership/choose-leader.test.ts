@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { Intake, type MemberHealth, WalSpeed } from '../../../src/proto/generated/healthpb.js';
 import { chooseLeader, type Situation } from '../../../src/server/leadership/choose-leader.js';
+import fc from '../../support/fast-check.js';
 import { well } from './members.js';
 
 type Changes = Partial<MemberHealth>;
@@ -166,7 +166,7 @@ describe('free space and a priority', () => {
   });
 });
 
-it('whatever the links, disks and priorities are, the leadership moves at most twice', () => {
+it('whatever the links, disks and priorities are, the leadership moves at most twice', async () => {
   const ids = [1n, 2n, 3n, 4n, 5n];
   const pairs = ids.flatMap((a) => ids.flatMap((b) => (a < b ? `${a}-${b}` : [])));
   const traits = fc.record({
@@ -175,11 +175,11 @@ it('whatever the links, disks and priorities are, the leadership moves at most t
   });
   const world = fc.tuple(fc.subarray(pairs), fc.array(traits, { minLength: 5, maxLength: 5 }));
   let movedCount = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(world, ([cut, all]) => {
       const isLinked = (a: bigint, b: bigint) => !cut.includes(a < b ? `${a}-${b}` : `${b}-${a}`);
       const leaders = [1n];
-      for (let leaderId: bigint | undefined = 1n; leaderId !== undefined; ) {
+      for (let leaderId: bigint | undefined = 1n; leaderId !== undefined;) {
         const leader: bigint = leaderId;
         const members = all.map(({ hangs, priority }, at) => {
           const id = BigInt(at + 1);

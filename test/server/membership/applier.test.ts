@@ -206,7 +206,7 @@ describe('ConfChangeApplier', () => {
     assert.equal(log.raftMembers, '1,2/');
   });
 
-  it('keeps Raft and the membership in step, whatever is proposed, and is the same everywhere', () => {
+  it('keeps Raft and the membership in step, whatever is proposed, and is the same everywhere', async () => {
     const id = fc.bigInt({ min: 1n, max: 6n });
     const change: fc.Arbitrary<MembershipChange> = fc.oneof(
       fc
@@ -223,7 +223,7 @@ describe('ConfChangeApplier', () => {
         peerUrls: [`http://127.0.0.1:${port}`],
       })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
         const log = new AppliedLog();
         const twin = new AppliedLog();

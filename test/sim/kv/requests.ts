@@ -298,12 +298,6 @@ export class KvRequests {
 }
 
 type Streamable =
-  | 'key'
-  | 'rangeEnd'
-  | 'revision'
-  | 'limit'
-  | 'keysOnly'
-  | 'countOnly'
-  | 'sortTarget';
+  'key' | 'rangeEnd' | 'revision' | 'limit' | 'keysOnly' | 'countOnly' | 'sortTarget';
 
 const whole = (op: Init<RequestOp>): RequestOp => RequestOp.decode(RequestOp.encode(op));

@@ -6,12 +6,7 @@ export type Link = readonly [from: number, to: number];
 
 /** A cut takes both directions of its links. The other faults of links take the one that is named. */
 export type LinkTrouble =
-  | 'cut'
-  | 'silent cut'
-  | 'dead'
-  | 'wrong MTU'
-  | 'wrong MTU with TLS'
-  | 'slow link';
+  'cut' | 'silent cut' | 'dead' | 'wrong MTU' | 'wrong MTU with TLS' | 'slow link';
 
 export type Trouble =
   | { readonly kind: LinkTrouble; readonly links: readonly Link[] }

@@ -158,7 +158,7 @@ describe('the store', () => {
     );
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const path = join(directory, String(run++));
         let backend = await openAt(path, { batchIntervalMs: 1, batchLimit: 3 });
         const model = new Map<string, string>();

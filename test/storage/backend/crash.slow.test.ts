@@ -342,7 +342,7 @@ function damage(log: Buffer, from: number, seed: number): Buffer {
 function readBatches(log: Buffer): Buffer[] {
   const batches: Buffer[] = [];
   let parts: Buffer[] = [];
-  for (let offset = 0; offset < log.length; ) {
+  for (let offset = 0; offset < log.length;) {
     const left = BLOCK_BYTES - (offset % BLOCK_BYTES);
     if (left < 7) {
       offset += left;
@@ -367,7 +367,7 @@ function writeBatches(batches: Buffer[]): Buffer {
     offset += part.length;
   };
   for (const batch of batches) {
-    for (let start = 0; start < batch.length; ) {
+    for (let start = 0; start < batch.length;) {
       const left = BLOCK_BYTES - (offset % BLOCK_BYTES);
       if (left < 7) {
         push(Buffer.alloc(left));

@@ -11,14 +11,14 @@ const keyOf = (number: number): string =>
   `${String(number >> 1).padStart(60, '\0')}${number % 2 === 0 ? '' : '\xff'}`;
 const ALL = Array.from({ length: 1000 }, (_, number) => keyOf(number)).sort();
 
-test('a set has what was added and not removed, and earlier sets stay as they were', () => {
+test('a set has what was added and not removed, and earlier sets stay as they were', async () => {
   const run = fc.record({
     first: fc.nat(ALL.length),
     length: fc.nat(600),
     step: fc.constantFrom(1, 2, 97),
     isDeleted: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { maxLength: 12 }), fc.constantFrom(...ALL), (runs, from) => {
       const states: [DeletedKeys, Set<string>][] = [[DeletedKeys.NONE, new Set()]];
       for (const { first, length, step, isDeleted } of runs) {

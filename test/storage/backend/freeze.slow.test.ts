@@ -121,7 +121,7 @@ describe('a frozen state', () => {
     });
     const directory = temporaryDirectory(test);
     let runs = 0;
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(fc.array(operation, { maxLength: 25 }), { minLength: 2, maxLength: 5 }),
       async (phases) => {
         const room = new RoomyDisk();

@@ -26,7 +26,7 @@ test('LevelDB finds each record of a built table, and lists them in order', asyn
   );
   const records = fc.uniqueArray(record, { selector: ([key]) => key, minLength: 1, size: 'large' });
   let tables = 0;
-  const holds = fc.asyncProperty(records, async (drawn) => {
+  const holds = fc.property(records, async (drawn) => {
     const pairs = drawn
       .map(([key, size], at) => [Buffer.from(key, 'latin1'), Buffer.alloc(size, at)] as const)
       .sort(([a], [b]) => a.compare(b));

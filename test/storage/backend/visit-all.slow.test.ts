@@ -102,7 +102,7 @@ describe('visiting all records of a bucket', () => {
     const lives = fc.array(fc.array(operation, { maxLength: 30 }), { minLength: 1, maxLength: 7 });
     const directory = temporaryDirectory(test);
     let runs = 0;
-    const property = fc.asyncProperty(lives, async (all) => {
+    const property = fc.property(lives, async (all) => {
       const path = join(directory, String(runs++));
       const known: Buffer[] = [Buffer.from('first')];
       for (const operations of all) {

@@ -34,7 +34,7 @@ describe('a damaged file', () => {
       await assert.rejects(readAll(file.subarray(0, length)), BoltCorruptError, `${length} bytes`);
     }
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 0, max: file.length - 1 }), async (length) => {
+      fc.property(fc.integer({ min: 0, max: file.length - 1 }), async (length) => {
         await assert.rejects(readAll(file.subarray(0, length)), BoltCorruptError);
       }),
     );
@@ -68,7 +68,7 @@ describe('a damaged file', () => {
       maxLength: 8,
     });
     await fc.assert(
-      fc.asyncProperty(flips, async (bits) => {
+      fc.property(flips, async (bits) => {
         const damaged = Buffer.from(file);
         for (const bit of bits) flip(damaged, bit);
         await readsOrRefuses(damaged);
@@ -83,7 +83,7 @@ describe('a damaged file', () => {
       fc.integer({ min: 0, max: 48 * 8 - 1 }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(place, { minLength: 1, maxLength: 4 }), async (places) => {
+      fc.property(fc.array(place, { minLength: 1, maxLength: 4 }), async (places) => {
         const damaged = Buffer.from(file);
         for (const [page, bit] of places) flip(damaged, page * PAGE_BYTES * 8 + bit);
         await readsOrRefuses(damaged);
@@ -95,7 +95,7 @@ describe('a damaged file', () => {
   it('is read or refused when pages are overwritten by others', async () => {
     const page = fc.integer({ min: 2, max: file.length / PAGE_BYTES - 1 });
     await fc.assert(
-      fc.asyncProperty(page, page, fc.boolean(), async (from, to, renumber) => {
+      fc.property(page, page, fc.boolean(), async (from, to, renumber) => {
         const damaged = Buffer.from(file);
         file.copy(damaged, to * PAGE_BYTES, from * PAGE_BYTES, (from + 1) * PAGE_BYTES);
         if (renumber) damaged.writeBigUInt64LE(BigInt(to), to * PAGE_BYTES);
@@ -107,7 +107,7 @@ describe('a damaged file', () => {
 
   it('is refused if it is noise', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 20_000 }), async (noise) => {
+      fc.property(fc.uint8Array({ maxLength: 20_000 }), async (noise) => {
         await assert.rejects(readAll(Buffer.from(noise)), BoltCorruptError);
       }),
     );
@@ -116,7 +116,7 @@ describe('a damaged file', () => {
   it('is read or refused if there is noise behind intact meta pages', async () => {
     const noise = fc.uint8Array({ minLength: PAGE_BYTES, maxLength: PAGE_BYTES });
     await fc.assert(
-      fc.asyncProperty(fc.array(noise, { minLength: 1, maxLength: 4 }), async (pages) => {
+      fc.property(fc.array(noise, { minLength: 1, maxLength: 4 }), async (pages) => {
         const damaged = Buffer.from(file);
         for (const [position, bytes] of pages.entries()) {
           const page = rootPage(file) - position;

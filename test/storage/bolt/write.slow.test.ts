@@ -117,7 +117,7 @@ describe('a written file', () => {
     const pairs = fc.array(fc.tuple(key, fc.oneof(bytesUpTo(60), large)), { maxLength: 120 });
     const buckets = fc.array(fc.tuple(bytesUpTo(30, 1), pairs.map(sorted)), { maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(buckets.map(sorted), async (drawn) => {
+      fc.property(buckets.map(sorted), async (drawn) => {
         const content: Content = new Map(
           drawn.map(([name, own]) => [name.toString('latin1'), own]),
         );

@@ -173,8 +173,8 @@ describe('reading snap files', () => {
     }
   });
 
-  it('answers random bytes with an error', () => {
-    fc.assert(
+  it('answers random bytes with an error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         assert.throws(() => decodeSnapFile(bytes), SnapFileError);
       }),

@@ -265,7 +265,7 @@ describe('repair', () => {
 describe('a loss of power', () => {
   it('with any part of the unsynced sectors kept leaves every acknowledged entry', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.integer({ min: 0, max: 1500 }), { minLength: 1, maxLength: 25 }),
         fc.integer({ min: 0, max: 60 }),
         fc.nat(),
@@ -332,7 +332,7 @@ it('a commit index that was written alone is durable with the entries behind it'
 describe('random bytes', () => {
   it('are no log: an error, without hanging or taking memory', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 3000 }), fc.boolean(), async (bytes, hasHead) => {
+      fc.property(fc.uint8Array({ maxLength: 3000 }), fc.boolean(), async (bytes, hasHead) => {
         const disk = new MemoryDisk();
         await disk.makeDirectory('/wal');
         const head = new RecordEncoder(0, new Uint8Array(0));

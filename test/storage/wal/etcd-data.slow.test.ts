@@ -165,7 +165,7 @@ it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same tw
   );
   for (const [position, segment] of ours.entries()) {
     const written = readFileSync(segment.path);
-    const original = readFileSync(theirs[position]?.path ?? '');
+    const original: Buffer = readFileSync(theirs[position]?.path ?? '');
     assert.ok(written.equals(original), `${basename(segment.path)} differs`);
   }
 });

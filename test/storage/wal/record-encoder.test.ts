@@ -70,8 +70,8 @@ function plainRecord(type: number, crc: number, data: number[]): number[] {
 }
 
 describe('the record encoder', () => {
-  it('writes what a plain encoder writes', () => {
-    fc.assert(
+  it('writes what a plain encoder writes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(entries, states), { maxLength: 20 }),
         fc.nat({ max: 0xffffffff }),
@@ -120,8 +120,8 @@ describe('the record encoder', () => {
 });
 
 describe('messages', () => {
-  it('come back as they were written', () => {
-    fc.assert(
+  it('come back as they were written', async () => {
+    await fc.assert(
       fc.property(entries, states, fc.array(ids, { maxLength: 4 }), (entry, state, members) => {
         const encoded = Uint8Array.from(plainEntry(entry));
         assert.deepEqual(plain(decodeEntry(new ProtoReader(encoded))), plain(entry));
@@ -141,9 +141,9 @@ describe('messages', () => {
     );
   });
 
-  it('of random bytes are an error or a value, never anything else', () => {
+  it('of random bytes are an error or a value, never anything else', async () => {
     const decoders = [decodeEntry, decodeHardState, decodeWalSnapshot];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         for (const decode of decoders) {
           try {
@@ -159,8 +159,8 @@ describe('messages', () => {
 });
 
 describe('varints', () => {
-  it('are those of bigint arithmetic', () => {
-    fc.assert(
+  it('are those of bigint arithmetic', async () => {
+    await fc.assert(
       fc.property(fc.oneof(numbers, fc.constant(0)), (value) => {
         const bytes = new Uint8Array(10);
         const end = writeVarint(bytes, 0, value);
@@ -169,7 +169,7 @@ describe('varints', () => {
         assert.equal(new ProtoReader(bytes, 0, end).exactNumber(), value);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (value) => {
         const bytes = new Uint8Array(10);
         const end = writeVarint64(bytes, 0, value);

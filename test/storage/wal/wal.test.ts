@@ -196,7 +196,7 @@ describe('group commit', () => {
 
   it('completes calls in order whatever they need, never inside the call', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.record({
             entryCount: fc.integer({ min: 0, max: 5 }),

@@ -24,7 +24,8 @@ import { Tally } from './tally.js';
 import { Trial, type TrialOptions } from './trial.js';
 
 // A wrong flag needs no stack trace.
-process.setUncaughtExceptionCaptureCallback(({ message }) => {
+process.setUncaughtExceptionCaptureCallback((error) => {
+  const { message } = error as Error;
   console.error(`${message}\nThe first lines of test/suites/power/main.ts list the flags.`);
   process.exit(2);
 });

@@ -22,7 +22,8 @@ import { SHAPES } from './shapes.js';
 import { Soak } from './soak.js';
 
 // A wrong flag needs no stack trace.
-process.setUncaughtExceptionCaptureCallback(({ message }) => {
+process.setUncaughtExceptionCaptureCallback((error) => {
+  const { message } = error as Error;
   console.error(`${message}\nThe first lines of test/suites/soak/main.ts list the flags.`);
   process.exit(2);
 });

@@ -29,7 +29,7 @@ async function installNode(shop: Workshop): Promise<string> {
   assert.ok(findOnPath('micromamba'), 'needs micromamba, or KVORUM_WINDOWS_NODE');
   const directory = join(shop.directory, 'node');
   const words = ['create', '-qy', '-p', directory, '--platform=win-64', '-c', 'conda-forge'];
-  await shop.run(shop.directory, 'micromamba', ...words, 'nodejs=22');
+  await shop.run(shop.directory, 'micromamba', ...words, 'nodejs=26');
   return directory;
 }
 

@@ -107,7 +107,7 @@ function live(port: number, dice: Dice): Promise<void> {
     socket.on('close', () => resolve());
     const pieceBytes = dice.oneOf([1_000_000, 1_000_000, 1000, 100, 7]);
     const cuts: Buffer[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = at + 1 + (pieceBytes < 1000 ? pieceBytes : dice.below(pieceBytes));
       cuts.push(bytes.subarray(at, end));
       at = end;

@@ -24,7 +24,7 @@ async function open(t: TestContext) {
 /** The messages of a body, each with whether it was compressed. */
 function messagesOf(body: Buffer): [boolean, Buffer][] {
   const messages: [boolean, Buffer][] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const bytes = body.subarray(at + 5, at + 5 + body.readUInt32BE(at + 1));
     messages.push(body[at] === 1 ? [true, gunzipSync(bytes)] : [false, bytes]);
     at += 5 + bytes.length;

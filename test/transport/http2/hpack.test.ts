@@ -251,8 +251,8 @@ describe('malformed blocks', () => {
     assert.equal(fields.length, 10);
   });
 
-  it('either decodes random bytes or refuses them', () => {
-    fc.assert(
+  it('either decodes random bytes or refuses them', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 5 }), (blocks) => {
         const decoder = new HpackDecoder(4096);
         try {
@@ -268,8 +268,8 @@ describe('malformed blocks', () => {
 });
 
 describe('Huffman coding', () => {
-  it('decodes what was encoded', () => {
-    fc.assert(
+  it('decodes what was encoded', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (text) => {
         const coded = encodeHuffman(Buffer.from(text));
         assert.equal(decodeHuffman(coded, 0, coded.length), Buffer.from(text).toString('latin1'));

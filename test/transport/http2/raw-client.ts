@@ -108,7 +108,7 @@ export class RawClient {
 
   constructor(socket: Socket) {
     this.socket = socket;
-    socket.on('data', (bytes) => this.#read(bytes));
+    socket.on('data', (bytes: Buffer) => this.#read(bytes));
     socket.on('error', () => {});
     socket.on('close', () => {
       this.isClosed = true;

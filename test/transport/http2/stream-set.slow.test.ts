@@ -35,9 +35,9 @@ const HOST: StreamHost = {
   answeredAfterEnd() {},
 };
 
-it('StreamSet holds what a Map would hold', () => {
+it('StreamSet holds what a Map would hold', async () => {
   const step = fc.record({ skip: fc.nat(300), deleteAt: fc.nat(), deletes: fc.nat(2) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const set = new StreamSet();
       const model = new Map<number, Stream>();

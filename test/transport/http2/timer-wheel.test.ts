@@ -73,10 +73,10 @@ function newWheel(skipsPauses = false): { clock: ManualClock; wheel: TimerWheel 
 }
 
 describe('TimerWheel', () => {
-  it('calls each entry once, never early and at most a tick late', () => {
+  it('calls each entry once, never early and at most a tick late', async () => {
     const step = { afterMs: fc.nat(200), delayMs: fc.nat(20_000), isCancelled: fc.boolean() };
     const plan = fc.array(fc.record(step), { maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(plan, fc.boolean(), (steps, skipsPauses) => {
         const { clock, wheel } = newWheel(skipsPauses);
         const lateMs: number[] = [];

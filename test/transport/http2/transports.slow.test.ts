@@ -162,7 +162,7 @@ for (const [name, serve] of Object.entries(TRANSPORTS)) {
       const sent = Array.from({ length: 8000 }, (_, index) => Buffer.alloc(1000, String(index)));
       for (const message of sent) stream.send(message);
       stream.halfClose();
-      for (let heard = -1; heard < witness.messages.length; ) {
+      for (let heard = -1; heard < witness.messages.length;) {
         heard = witness.messages.length;
         await sleep(300);
       }

@@ -14,8 +14,6 @@ const MAX_STALL_MS = 80_000;
 const MIN_ATTEMPTS = 3;
 const RETRY: BackOff = { firstMs: 100, longestMs: 2000 };
 
-const NO_VERSION_WARNING = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
-
 /** One call of the SDK, with the checks of its result. */
 export type Call<Result> = (s3: S3, options: HttpOptions) => Promise<Result>;
 
@@ -121,8 +119,6 @@ export class S3Client {
 
   #createSdk(): S3 {
     const { region, endpoint, isPathStyle, keys } = this.settings;
-    // It warns on Node.js 20 about its later versions, in the middle of a member's JSON log.
-    process.env[NO_VERSION_WARNING] ??= 'true';
     const s3 = new S3({
       region,
       forcePathStyle: isPathStyle,

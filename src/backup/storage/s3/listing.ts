@@ -48,7 +48,7 @@ export class S3Listing {
     const query = { Bucket: this.#client.settings.bucket, Prefix: prefix };
     const firstKeys = new Set<string>();
     let emptyPages = 0;
-    for (let token: string | undefined; ; ) {
+    for (let token: string | undefined; ;) {
       const request = { ...query, StartAfter: after || undefined, ContinuationToken: token };
       const page = await this.#client.repeat('ListObjectsV2', PATIENCE_MS, async (s3, options) => {
         const answer = await s3.listObjectsV2(request, options);

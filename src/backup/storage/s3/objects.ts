@@ -29,7 +29,7 @@ export async function* partsOf(content: FileContent, partBytes: number): AsyncGe
     return part;
   };
   for await (const block of content) {
-    for (let start = 0; start < block.length; ) {
+    for (let start = 0; start < block.length;) {
       if (waitingBytes === partBytes) yield take();
       const fitting = block.subarray(start, start + partBytes - waitingBytes);
       blocks.push(fitting);

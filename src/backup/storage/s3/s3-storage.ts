@@ -82,7 +82,7 @@ export class S3Storage implements BackupStorage {
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
-    for (let position = 0, sizeBytes = 1; position < sizeBytes; ) {
+    for (let position = 0, sizeBytes = 1; position < sizeBytes;) {
       const part = await this.#readPart(name, position);
       yield part.bytes;
       position += part.bytes.length;

@@ -22,7 +22,7 @@ const HEALTH_TIMEOUT_MS = 60_000;
 
 /** Repeats a membership change until the cluster accepts it. */
 export async function whenHealthy<T>(change: () => Promise<T>): Promise<T> {
-  for (const deadlineMs = performance.now() + HEALTH_TIMEOUT_MS; ; ) {
+  for (const deadlineMs = performance.now() + HEALTH_TIMEOUT_MS; ;) {
     try {
       return await change();
     } catch (error) {
@@ -44,7 +44,7 @@ export async function promoteWhenInSync(
 ): Promise<MemberPromoteResponse> {
   const { commandTimeoutMs: timeoutMs } = session;
   let lastReport = '';
-  for (let wasLost = false; ; ) {
+  for (let wasLost = false; ;) {
     let progress: string;
     try {
       return await connection.unary(Cluster.methods.memberPromote, { id }, timeoutMs);

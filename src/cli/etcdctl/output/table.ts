@@ -1,4 +1,4 @@
-import stringWidth from 'string-width';
+import { createRequire } from 'node:module';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { trimSpaces } from '../go-spaces.js';
 import type { Result, Rows } from './result.js';
@@ -24,6 +24,13 @@ export function toTable(result: Result): string {
 function center(text: string, width: number): string {
   const left = Math.floor((width - text.length) / 2);
   return ' '.repeat(left) + text.padEnd(width - left);
+}
+
+/** The columns of a text in a terminal. The library is loaded only when needed, because that takes 25 ms. */
+function stringWidth(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
+  const library: typeof import('string-width') = createRequire(import.meta.url)('string-width');
+  return library.default(text);
 }
 
 const alignRight = (text: string, width: number): string =>

@@ -27,7 +27,7 @@ export class EventBatch {
     const marks: Mark[] = [];
     const parts: Buffer[] = [];
     let offset = 0;
-    for (let from = 0; from < events.length; ) {
+    for (let from = 0; from < events.length;) {
       const revision = revisionOf(events[from]);
       let to = from + 1;
       while (to < events.length && revisionOf(events[to]) === revision) to++;

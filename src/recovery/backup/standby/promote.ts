@@ -223,7 +223,7 @@ async function checkQuiet(
   };
   logger.info('watching whether the cluster still writes', { seconds: QUIET_MS / 1000 });
   const before = await countFiles();
-  for (const endMs = clock.nowMs() + QUIET_MS; clock.nowMs() < endMs; ) {
+  for (const endMs = clock.nowMs() + QUIET_MS; clock.nowMs() < endMs;) {
     await sleep(clock, LIST_INTERVAL_MS);
     if ((await countFiles()) === before) continue;
     throw new BackupError(`cluster ${cluster} still writes to the backup: stop it first`);

@@ -163,7 +163,7 @@ export class Standby {
     const lastIndex = limit.index ?? farthest(filesOf(timeline))?.index ?? 0;
     // Try each full backup once. Otherwise a disk that damages every store would make this loop
     // endless.
-    for (const tried = new Set<BackupFile>(); ; ) {
+    for (const tried = new Set<BackupFile>(); ;) {
       const damaged = this.#damaged.size;
       const index = await this.#applyChain(timeline, limit);
       if (index >= lastIndex) return true;

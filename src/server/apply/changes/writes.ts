@@ -116,7 +116,7 @@ export async function commitInTurns(
       sinceTurn += carryOut(store, transaction, write) / BYTES_PER_KEY;
     } else {
       trace.changesBefore = transaction.changes;
-      for (let from: string | undefined = key; from !== undefined; ) {
+      for (let from: string | undefined = key; from !== undefined;) {
         from = transaction.deleteSome(from, end, KEYS_PER_TURN.value);
         if (from !== undefined) await nextTurn();
       }

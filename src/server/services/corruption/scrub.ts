@@ -39,7 +39,7 @@ export class Scrub {
 
   async #run(): Promise<void> {
     const soonMs = Math.min(SOON_MS, this.#intervalMs);
-    for (let pauseMs = soonMs; ; ) {
+    for (let pauseMs = soonMs; ;) {
       await this.#pause(pauseMs);
       try {
         await this.#pass();

@@ -101,7 +101,7 @@ export class DatabaseRemains {
     const found: FoundWrite[] = [];
     const entries = new BlockEntries();
     try {
-      for (entries.enter(bytes, start, end); entries.step(); ) {
+      for (entries.enter(bytes, start, end); entries.step();) {
         const { key, keyLength, valueStart, valueEnd } = entries;
         if (userKeyLength(keyLength) === 0) continue;
         found.push({

@@ -20,7 +20,7 @@ export function readSessions(): [Buffer[], ...Buffer[][]] {
 
 function framesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let at = CLIENT_PREFACE.length; at + 9 <= bytes.length; ) {
+  for (let at = CLIENT_PREFACE.length; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3);
     frames.push(bytes.subarray(at, end));
     at = end;
