@@ -230,7 +230,8 @@ describe('bad input', () => {
   test('recorded streams with flipped bits and missing bytes', async () => {
     const streams = recordedStreams().filter((stream) => stream.payload.length > 0);
     const change = fc.record({
-      at: fc.double({ min: 0, max: 0.999, noNaN: true }),
+      // Nearly all of `fc.double` is close to zero.
+      at: fc.nat(9999).map((part) => part / 10_000),
       bit: fc.nat(7),
     });
     await fc.assert(

@@ -2,6 +2,7 @@
 import * as fc from 'fast-check';
 import { seed } from './seed.js';
 
-fc.configureGlobal({ seed });
+// By default, a list has at most ten elements, whatever its `maxLength`.
+fc.configureGlobal({ seed, defaultSizeToMaxWhenMaxSpecified: true });
 
 export default fc;
