@@ -29,7 +29,8 @@ async function installNode(shop: Workshop): Promise<string> {
   assert.ok(findOnPath('micromamba'), 'needs micromamba, or KVORUM_WINDOWS_NODE');
   const directory = join(shop.directory, 'node');
   const words = ['create', '-qy', '-p', directory, '--platform=win-64', '-c', 'conda-forge'];
-  await shop.run(shop.directory, 'micromamba', ...words, 'nodejs=26');
+  // V8 of Node.js 26 cannot reserve its memory under Wine 8.
+  await shop.run(shop.directory, 'micromamba', ...words, 'nodejs=22');
   return directory;
 }
 
