@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { needsPosix } from '../support/platforms.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -52,14 +53,20 @@ test('packages whose files or internals we rely on are pinned', () => {
   }
 });
 
-test('the packages that the bundles leave out load where require takes no ES modules', async () => {
+// As under Yarn's Plug'n'Play, where an ES module that is required cannot import other packages.
+test('the packages that the bundles leave out load where require takes no ES modules', async (t) => {
+  const node = (...args: string[]) =>
+    runCommand(process.execPath, ['--no-experimental-require-module', ...args], {
+      cwd: temporaryDirectory(t),
+    });
   const kvorum = join(repositoryRoot, 'bin', 'kvorum');
-  const flag = '--no-experimental-require-module';
-  const flags = process.allowedNodeEnvironmentFlags.has(flag) ? [flag] : [];
   // This refusal comes after the packages for S3 are loaded, without a call.
-  const command = [...flags, kvorum, 'backup', 'list', 's3://bucket?key'];
-  const { stderr } = await runCommand(process.execPath, command);
+  const { stderr } = await node(kvorum, 'backup', 'list', 's3://bucket?key');
   assert.match(stderr, /credentials belong in AWS_ACCESS_KEY_ID/);
+  assert.equal((await node(kvorum, 'certs', 'create', 'm1=127.0.0.1')).exitCode, 0);
+  const table = new URL('../../src/cli/etcdctl/output/table.js', import.meta.url);
+  const drawing = `import(${JSON.stringify(table)}).then(({ draw }) => console.log(draw({ header: ['a'], rows: [['\\u6771']] })))`;
+  assert.match((await node('-e', drawing)).stdout, /^┌────┐\n/);
 });
 
 test('the package and the image have proto/, which the users of grpc-js load', () => {

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 
-const require = createRequire(import.meta.url);
+/** scripts/bundle-programs.mjs makes it. */
+const BUNDLE = '../../../programs/certificates.cjs';
 
 interface CertificateLibrary {
   readonly AsnConvert: typeof import('@peculiar/asn1-schema').AsnConvert;
@@ -9,12 +10,11 @@ interface CertificateLibrary {
 }
 
 /**
- * Reads and writes certificates. Loaded on first use, because that takes a tenth of a second, and most members
- * use certificate files created elsewhere.
+ * Reads and writes certificates. Loaded on first use, because most members use
+ * certificate files created elsewhere.
  */
 export function certificateLibrary(): CertificateLibrary {
-  const { AsnConvert, OctetString } = require('@peculiar/asn1-schema');
-  return { AsnConvert, OctetString, x509: require('@peculiar/asn1-x509') };
+  return createRequire(import.meta.url)(BUNDLE);
 }
 
 export const asBuffer = (bytes: ArrayBuffer): Buffer => Buffer.from(bytes);

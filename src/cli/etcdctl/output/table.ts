@@ -4,6 +4,9 @@ import { trimSpaces } from '../go-spaces.js';
 import type { Result, Rows } from './result.js';
 import { hashRows, healthRows, memberRows, statusRows } from './rows.js';
 
+/** scripts/bundle-programs.mjs makes it. */
+const WIDTH_BUNDLE = '../../../../programs/string-width.cjs';
+
 /** `--write-out=table`: lists with few fields, in a box. */
 export function toTable(result: Result): string {
   switch (result.kind) {
@@ -29,7 +32,7 @@ function center(text: string, width: number): string {
 /** The columns of a text in a terminal. The library is loaded only when needed, because that takes 25 ms. */
 function stringWidth(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
-  const library: typeof import('string-width') = createRequire(import.meta.url)('string-width');
+  const library: typeof import('string-width') = createRequire(import.meta.url)(WIDTH_BUNDLE);
   return library.default(text);
 }
 
