@@ -5,11 +5,25 @@ import type { Attempt } from './net.js';
 
 type Connected = (error: unknown, socket?: Socket) => void;
 
+/**
+ * Call it with each connection that is opened for an HTTP request. Node takes bytes that wait on a connected socket for
+ * a stale response, and hangs up. But before the first response, they are a fast server's part of the TLS handshake.
+ */
+export function forFirstRequest<Kind extends Socket>(socket: Kind): Kind {
+  const handle: { hasPendingRead?(): boolean } | null = Reflect.get(socket as Socket, '_handle');
+  const hasPendingRead = handle?.hasPendingRead?.bind(handle);
+  if (hasPendingRead !== undefined) {
+    const value = (): boolean => socket.bytesRead > 0 && hasPendingRead();
+    Object.defineProperty(handle, 'hasPendingRead', { value, configurable: true });
+  }
+  return socket;
+}
+
 /** Lets an agent open its connections as {@link requestOver} says. */
 export function dialing<Kind extends Agent>(agent: Kind): Kind {
   return Object.assign(agent, {
     createConnection({ open }: { open(): Promise<Socket> }, connected: Connected): void {
-      open().then((socket) => connected(null, socket), connected);
+      open().then((socket) => connected(null, forFirstRequest(socket)), connected);
     },
   });
 }

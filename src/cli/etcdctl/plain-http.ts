@@ -1,4 +1,5 @@
 import { type ClientRequest, get } from 'node:http';
+import { forFirstRequest } from '../../base/go/http-client.js';
 import { hostOf, parseEndpoint } from './grpc/endpoint.js';
 import { reach } from './grpc/route.js';
 import { dialTls } from './grpc/tls-socket.js';
@@ -19,7 +20,7 @@ export async function getText(endpoint: string, path: string, session: Session):
     const socket = (secure ?? tls !== undefined) ? dialTls(target, settings, 'http/1.1') : plain;
     const request = get({
       path,
-      createConnection: () => socket,
+      createConnection: () => forFirstRequest(socket),
       ...(address.kind === 'tcp' && { host: address.host, port: address.port }),
       signal: AbortSignal.timeout(session.commandTimeoutMs),
     });

@@ -7,6 +7,7 @@ import type { Duplex } from 'node:stream';
 import { checkServerIdentity, type PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProxyAgent } from 'http-proxy-agent';
 import { HttpsProxyAgent } from 'https-proxy-agent';
+import { forFirstRequest } from '../../../base/go/http-client.js';
 import { dial, lookupAll, PROBE_AFTER_MS, within } from '../../../base/go/net.js';
 import { guardSocket } from '../../../transport/tls/sent-certificates.js';
 
@@ -54,7 +55,7 @@ function direct<Kind extends HttpAgent>(agent: Kind): Kind {
 }
 
 function guarded<Socket>(socket: Socket): Socket {
-  if (socket instanceof TLSSocket) guardSocket(socket);
+  if (socket instanceof TLSSocket) forFirstRequest(guardSocket(socket));
   return socket;
 }
 

@@ -3,6 +3,7 @@ import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
 import { bytesOfText } from '../../../base/byte-text.js';
 import { asError } from '../../../base/errors.js';
+import { forFirstRequest } from '../../../base/go/http-client.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { KV, Maintenance, type ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { readTlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
@@ -304,7 +305,7 @@ async function fetchMetrics(endpoint: string, session: Session): Promise<string>
       caFile: options.text('cacert'),
       skipsVerification: options.boolean('insecure-skip-tls-verify'),
     });
-    return tlsDialer(client, { host })({ host, socket });
+    return forFirstRequest(tlsDialer(client, { host })({ host, socket }));
   };
   return readBody(getSecure(url, { createConnection }));
 }
