@@ -29,7 +29,7 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-latest
-    # .ci/run installs Debian's packages, as root, and the oldest allowed Node.js for the slow tier.
+    # .ci/run installs Debian's packages, as root.
     container:
       image: node:26-bookworm
       # Tests make namespaces and mounts, which a container's usual rights forbid.

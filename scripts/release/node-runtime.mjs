@@ -31,10 +31,11 @@ function copyCondaLicences(directory) {
 /** Fills `directory`. Node.js finds `lib/` there by itself, and `extra/` only by LD_LIBRARY_PATH. */
 export function copyNode(directory, programs) {
   const isConda = existsSync(join(prefix, 'conda-meta'));
+  const given = process.env.NODE_LICENSE ? [process.env.NODE_LICENSE] : [];
   const licences = isConda
     ? [copyCondaLicences(join(directory, 'licenses'))]
     : [join(prefix, 'LICENSE'), join(prefix, 'share/doc/nodejs/LICENSE')];
-  copyLicence('Node.js', licences, join(directory, 'LICENSE'));
+  copyLicence('Node.js', [...given, ...licences], join(directory, 'LICENSE'));
   copy(process.execPath, join(directory, 'bin', 'node'));
   const libraries = programs.run(['ldd', process.execPath]).matchAll(/^\s*(\S+) => (.+) \(0x/gm);
   for (const [, name, path] of libraries) {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { GIT_SHA } from '../../src/base/version.js';
 import { Workshop } from '../package/clone.js';
-import { SETTINGS } from '../package/release-scripts.js';
+import { nodeLicenceSetting, SETTINGS } from '../package/release-scripts.js';
 import type { RunningCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { IGNORE_DISK } from '../support/findings.js';
@@ -21,7 +21,10 @@ const READY = 'ready to serve client requests';
 /** Resolves to the directory with its programs. */
 async function unpackArchive(t: TestContext): Promise<string> {
   const shop = new Workshop(t);
-  Object.assign(shop.environment, SETTINGS, { npm_config_offline: 'true', KVORUM_COMMIT: GIT_SHA });
+  Object.assign(shop.environment, SETTINGS, nodeLicenceSetting(t), {
+    npm_config_offline: 'true',
+    KVORUM_COMMIT: GIT_SHA,
+  });
   const main = join(repositoryRoot, 'scripts/release/main.mjs');
   await shop.run(
     shop.directory,

@@ -1,5 +1,5 @@
 /** The steps in scripts/release, with the types that tests need. */
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Cleanup } from '../support/cleanup.js';
@@ -33,6 +33,15 @@ const files: {
   readRelease(directory: string, environment: object): Release;
   downloadsOf(release: Release): string[];
 } = await load('release');
+
+/** Some machines have Node.js without its licence. An archive that only a test unpacks can do with a stand-in. */
+export function nodeLicenceSetting(cleanup: Cleanup): { NODE_LICENSE?: string } {
+  const places = ['LICENSE', 'share/doc/nodejs/LICENSE', 'conda-meta'];
+  if (places.some((path) => existsSync(join(process.execPath, '..', '..', path)))) return {};
+  const path = join(temporaryDirectory(cleanup), 'LICENSE');
+  writeFileSync(path, 'Node.js is licensed by a text that this machine lacks.\n');
+  return { NODE_LICENSE: path };
+}
 
 export const SETTINGS = {
   NPM_REGISTRY: 'https://npm.example.com/',

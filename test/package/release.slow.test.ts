@@ -15,7 +15,7 @@ import { programAt, requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { Workshop } from './clone.js';
 import { tryOffline } from './installed.js';
-import { SETTINGS } from './release-scripts.js';
+import { nodeLicenceSetting, SETTINGS } from './release-scripts.js';
 
 const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
 const ARCHIVE = `kvorum-${KVORUM_VERSION}-linux-${ARCHITECTURE}`;
@@ -28,7 +28,10 @@ const changeTimesMs = (): number[] =>
 
 test('the files of a release', async (t) => {
   const shop = new Workshop(t);
-  Object.assign(shop.environment, SETTINGS, { npm_config_offline: 'true', KVORUM_COMMIT: GIT_SHA });
+  Object.assign(shop.environment, SETTINGS, nodeLicenceSetting(t), {
+    npm_config_offline: 'true',
+    KVORUM_COMMIT: GIT_SHA,
+  });
   const output = async (program: string, ...args: string[]): Promise<string> =>
     (await shop.run(shop.directory, program, ...args)).stdout;
   const main = join(repositoryRoot, 'scripts/release/main.mjs');
