@@ -124,13 +124,18 @@ const withoutLocalhost = (text: string): string => text.replace(/localhost|\[::1
 /** Undefined if this member can find itself in the list of that cluster. */
 export function findUnadvertised(
   { host, clusterId, members }: KnownCluster,
-  { name, advertisePeerUrls: advertised, initialMembers }: ServerOptions,
+  {
+    name,
+    advertisePeerUrls: advertised,
+    initialMembers,
+  }: Pick<ServerOptions, 'name' | 'advertisePeerUrls' | 'initialMembers'>,
 ): UnadvertisedAddress | undefined {
   const own = [
     ...advertised,
     ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
   ];
-  if (!host || !own.every(isLocalUrl)) return undefined;
+  // The Host header has no port if the caller has dialed a Unix socket, or port 80 or 443.
+  if (!host || !/:\d+$/.test(host) || !own.every(isLocalUrl)) return undefined;
   // A join compares addresses, so `localhost` may stand for 127.0.0.1.
   if (hasHost(own.map(withoutLocalhost), withoutLocalhost(host))) return undefined;
   const callerUrls = members.flatMap(({ peerUrls }) => peerUrls);

@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { findUnadvertised } from '../../src/start/known-cluster.js';
+
+function isRefused(url: string, host: string): boolean {
+  const options = { name: 'a', advertisePeerUrls: [url], initialMembers: [] };
+  return findUnadvertised({ clusterId: 1n, host, members: [] }, options) !== undefined;
+}
+
+test('a member on loopback is refused only if it was dialed at another address', () => {
+  assert.ok(isRefused('http://localhost:2380', '10.0.0.4:2380'));
+  assert.ok(!isRefused('http://localhost:2380', '127.0.0.1:2380'));
+});
+
+test('a Host header without a port, as over a Unix socket, proves no missing setting', () => {
+  assert.ok(!isRefused('unix:///run/etcd/a.sock', 'localhost'));
+  assert.ok(!isRefused('unixs://a:2380', 'localhost'));
+  assert.ok(!isRefused('http://127.0.0.1:80', '127.0.0.1'));
+});
