@@ -715,6 +715,10 @@ describe('Lease requests on a follower', () => {
     for (const fail of hanging) fail(new Error('deadline exceeded'));
     await settle();
     clock.advance(50);
+    while (state.underWay > 0) {
+      await settle();
+      clock.runImmediates();
+    }
     assert.deepEqual(new Set(await Promise.all(renewals)), new Set([60]));
     assert.equal(hanging.length, 16);
   });
@@ -801,6 +805,26 @@ describe('Lease requests on a follower', () => {
       clock.advance(50);
     }
     assert.equal(renewals.at(-1)?.outcome, '60');
+  });
+
+  it('go to an etcd a few in each turn, however many responses come together', async (t) => {
+    t.after(useLimits({ 'request-window.MAX_PER_TURN': 32 }));
+    const follower = createMember();
+    const { clock, leases, state } = follower;
+    state.leaderUrls = [URL];
+    state.answer = etcdThat(async () => 60);
+    await leases.requests.renew(1n);
+    const deliver = holdResponses(follower);
+    const renewals = idsUpTo(1000).map((id) => leases.requests.renew(id));
+    while (state.underWay > 0) {
+      const sentBefore = state.sent.length;
+      await deliver();
+      const sent = state.sent.length - sentBefore;
+      assert.ok(sent <= 32, `${sent} in one turn`);
+      clock.runImmediates();
+    }
+    assert.deepEqual(new Set(await Promise.all(renewals)), new Set([60]));
+    assert.ok(state.mostUnderWay >= 128, `only ${state.mostUnderWay} at a time`);
   });
 
   it('of one stream take turns with those of others', async (t) => {

@@ -9,6 +9,12 @@ const FIRST_SIZE = knob('request-window.FIRST_SIZE', 128, [1, 2]);
  * delay.
  */
 const REQUESTS_PER_MS = 6;
+/**
+ * After this many requests, the next waits for another turn. Otherwise one turn reads a whole window of responses and
+ * sends the next window, which can take 0.3 s. The member then misses heartbeats, and takes its own delay for the round
+ * trip. With 32, a member whose other work makes turns of 50 ms would fall behind.
+ */
+const MAX_PER_TURN = knob('request-window.MAX_PER_TURN', 128, [1, 2]);
 /** A request is overdue after this time plus four round trips: it then waits for something at the leader. */
 const OVERDUE_MS = knob('request-window.OVERDUE_MS', 100, [1]);
 /** Each request needs a connection, whether it is overdue or not. */
@@ -29,16 +35,18 @@ export class RequestWindow {
   #size = FIRST_SIZE.value;
   #inFlight = 0;
   #overdue = 0;
+  #sentSincePause = 0;
   /** The shortest round trip so far. Longer ones include waiting under load. */
   #roundTripMs: number | undefined;
 
-  /** `widened` is called when a request has become overdue. */
+  /** `widened` is called when a request has become overdue, or when a turn has passed. */
   constructor(clock: Clock, widened: () => void) {
     this.#clock = clock;
     this.#widened = widened;
   }
 
   get hasRoom(): boolean {
+    if (this.#sentSincePause >= MAX_PER_TURN.value) return false;
     return this.#inFlight - this.#overdue < this.#size && this.#inFlight < MAX_CONNECTIONS.value;
   }
 
@@ -47,6 +55,7 @@ export class RequestWindow {
     const sentAtMs = this.#clock.nowMs();
     let isOverdue = false;
     this.#inFlight++;
+    if (++this.#sentSincePause >= MAX_PER_TURN.value) this.#pauseForTurn();
     const cancel = this.#clock.setTimeout(
       () => {
         isOverdue = true;
@@ -62,6 +71,13 @@ export class RequestWindow {
       if (isAnswered) this.#grow(this.#clock.nowMs() - sentAtMs);
       else this.#size = Math.max(1, this.#size - 1);
     };
+  }
+
+  #pauseForTurn(): void {
+    this.#clock.setImmediate(() => {
+      this.#sentSincePause = 0;
+      this.#widened();
+    });
   }
 
   #grow(tookMs: number): void {
