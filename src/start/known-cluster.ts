@@ -109,15 +109,20 @@ export function isFromOwnCluster(call: Call, options: ServerOptions): boolean {
   );
 }
 
-const hasHost = (urls: readonly string[], host: string): boolean =>
-  urls.some((url) => url.toLowerCase().endsWith(`//${host.toLowerCase()}`));
+/** Whether a call to one of `urls` can have this Host header. Node.js omits the ports 80 and 443. */
+function hasHost(urls: readonly string[], host: string): boolean {
+  const endings = ['', ':80', ':443'].map((port) => `//${host.toLowerCase()}${port}`);
+  return urls.some((url) => endings.some((ending) => url.toLowerCase().endsWith(ending)));
+}
 
 /**
  * Whether the caller has dialed our own host name. A stale DNS entry may send another cluster's calls here.
  * A member without a peer URL of its own does not know its name, so any may be the right one.
  */
-export const isDialed = ({ host }: Call, options: ServerOptions): boolean =>
-  options.mayLackPeerUrl === true || hasHost(options.advertisePeerUrls, host);
+export const isDialed = (
+  { host }: Pick<Call, 'host'>,
+  options: Pick<ServerOptions, 'mayLackPeerUrl' | 'advertisePeerUrls'>,
+): boolean => options.mayLackPeerUrl === true || hasHost(options.advertisePeerUrls, host);
 
 const withoutLocalhost = (text: string): string => text.replace(/localhost|\[::1\]/i, '127.0.0.1');
 
@@ -134,8 +139,9 @@ export function findUnadvertised(
     ...advertised,
     ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
   ];
-  // The Host header has no port if the caller has dialed a Unix socket, or port 80 or 443.
-  if (!host || !/:\d+$/.test(host) || !own.every(isLocalUrl)) return undefined;
+  if (!host || !own.every(isLocalUrl)) return undefined;
+  // Every call over a Unix socket has this Host header.
+  if (host === 'localhost' && own.some((url) => url.startsWith('unix'))) return undefined;
   // A join compares addresses, so `localhost` may stand for 127.0.0.1.
   if (hasHost(own.map(withoutLocalhost), withoutLocalhost(host))) return undefined;
   const callerUrls = members.flatMap(({ peerUrls }) => peerUrls);

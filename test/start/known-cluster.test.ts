@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findUnadvertised } from '../../src/start/known-cluster.js';
+import { findUnadvertised, isDialed } from '../../src/start/known-cluster.js';
 
 function isRefused(url: string, host: string): boolean {
   const options = { name: 'a', advertisePeerUrls: [url], initialMembers: [] };
@@ -12,8 +12,17 @@ test('a member on loopback is refused only if it was dialed at another address',
   assert.ok(!isRefused('http://localhost:2380', '127.0.0.1:2380'));
 });
 
-test('a Host header without a port, as over a Unix socket, proves no missing setting', () => {
+test('a call over a Unix socket, whose Host is localhost, proves no missing setting', () => {
   assert.ok(!isRefused('unix:///run/etcd/a.sock', 'localhost'));
   assert.ok(!isRefused('unixs://a:2380', 'localhost'));
+});
+
+test('a Host without a port stands for port 80 or 443', () => {
   assert.ok(!isRefused('http://127.0.0.1:80', '127.0.0.1'));
+  assert.ok(isRefused('http://localhost:2380', '10.0.0.4'));
+  const isDialedAt = (url: string): boolean =>
+    isDialed({ host: '10.0.0.4' }, { advertisePeerUrls: [url] });
+  assert.ok(isDialedAt('http://10.0.0.4:80'));
+  assert.ok(isDialedAt('https://10.0.0.4:443'));
+  assert.ok(!isDialedAt('http://10.0.0.4:2380'));
 });
