@@ -498,7 +498,11 @@ export class Simulation {
 
   /** Lets time pass until all is as it should be; throws if that takes too long. */
   async #reach(isDone: () => boolean, complaint: string): Promise<void> {
-    const isReached = await this.scheduler.runUntil(isDone, RECOVERY_MS);
+    const isReached = await this.scheduler.runUntil(() => {
+      // This check measures times, so it must see each change when it happens.
+      this.#service?.check(this.machines);
+      return isDone();
+    }, RECOVERY_MS);
     this.check();
     assert.ok(isReached, `${complaint}: ${this.describe()}`);
   }
