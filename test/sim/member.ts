@@ -116,6 +116,8 @@ export class SimMachine {
   #process: { readonly life: Life; readonly restarts: Restarts; running?: Stoppable } | undefined;
   /** One start within that process. Its connections end with it. */
   #life: Life | undefined;
+  /** The last process that was told to stop. */
+  #toldToStop: Life | undefined;
   readonly #commands = new Set<Life>();
   #readiness: HealthChecks | undefined;
   #server: GuardedServer | undefined;
@@ -208,6 +210,11 @@ export class SimMachine {
   /** The member, once it has opened its data. */
   get server(): GuardedServer | undefined {
     return this.#life?.isAlive ? this.#server : undefined;
+  }
+
+  /** It may still serve, but it will end. */
+  get isStopping(): boolean {
+    return this.#toldToStop?.isAlive === true;
   }
 
   /** What clients can call, once the member is ready. */
@@ -473,6 +480,7 @@ export class SimMachine {
   /** The process ends as it is told to. */
   async stop(): Promise<void> {
     const process = this.#process;
+    this.#toldToStop = process?.life;
     await (this.service === undefined ? this.server : process?.running)?.stop();
     if (process === this.#process) this.#endProcess();
   }

@@ -423,6 +423,7 @@ export class Simulation {
           }
         }
         if (this.rescuer?.isDone === false || this.#isChanging) return false;
+        if (this.machines.some(({ isStopping }) => isStopping)) return false;
         const areServing = this.machines.every(
           (each) =>
             each.service && !each.server?.isOutOfService && !each.isInCare && !each.hasDamagedStore,
