@@ -33,6 +33,7 @@ export class ClusterMember {
   id = 0n;
   /** Clients have no business with it. */
   isLearner = false;
+  isStarting = false;
   private readonly options: ClusterMemberOptions;
   private readonly disk: FaultyDisk;
   private process: Member | undefined;
@@ -72,7 +73,12 @@ export class ClusterMember {
   async start(): Promise<void> {
     this.starts++;
     this.isPaused = false;
-    await this.member.start();
+    this.isStarting = true;
+    try {
+      await this.member.start();
+    } finally {
+      this.isStarting = false;
+    }
   }
 
   /** A name of this run of the process. */

@@ -13,6 +13,7 @@ const AVOIDED_MS = 1500;
 const AVOIDED_PERCENT = 85;
 const LARGE_VALUE_CHARACTERS = 4000;
 const PAUSE_AFTER_ERROR_MS = 30;
+const REST_MS = 100;
 
 const WEIGHTS = {
   put: 22,
@@ -52,6 +53,8 @@ export interface LoadOptions {
   longestPauseMs: number;
   /** How often a request deletes, beside a hundred others or so (default 4). */
   deleteWeight?: number;
+  /** While this is true, workers send nothing. */
+  mustRest?: () => boolean;
 }
 
 /**
@@ -150,6 +153,7 @@ export class Load {
         const isAnswered = await this.send(client, member, this.request());
         if (!isAnswered) await this.clock.sleep(PAUSE_AFTER_ERROR_MS);
         await this.clock.sleep(this.dice.below(this.options.longestPauseMs));
+        while (!this.isStopping && this.options.mustRest?.()) await this.clock.sleep(REST_MS);
       }
     } catch (error) {
       this.failure ??= error;

@@ -21,6 +21,11 @@ const LOAD: LoadOptions = sized({
   long: { workers: 10, longestPauseMs: 25 },
 });
 const PROGRESS_WRITES = sized({ quick: 10, full: 30, long: 150 });
+/**
+ * Members draw different small limits, so one can be slower than the quorum and never catch up with it. The load
+ * therefore rests after this many writes during a start. With production's limits it never rests.
+ */
+const MAX_WRITES_IN_A_START = process.env.KVORUM_TEST_LIMITS === 'small' ? 200 : Infinity;
 /** How often the members are compared until nothing was written meanwhile. */
 const MAX_COMPARISONS = 5;
 const ROUND_TRIP_MS = Number(process.env.KVORUM_TEST_ROUND_TRIP_MS ?? 0);
@@ -43,12 +48,13 @@ export class ClusterRun {
   readonly dice: Dice;
   private readonly context: TestContext;
   private readonly watchers: readonly Watcher[];
+  private writesBeforeStart = 0;
 
   private constructor(context: TestContext, cluster: Cluster, load: Partial<LoadOptions>) {
     this.context = context;
     this.cluster = cluster;
     this.dice = new Dice(seed);
-    this.load = new Load(cluster, this.dice, { ...LOAD, ...load });
+    this.load = new Load(cluster, this.dice, { ...LOAD, mustRest: () => this.mustRest(), ...load });
     const steady = { wanders: false, asksForProgress: false };
     const restless = { wanders: true, asksForProgress: keepsProgressBehindEvents(cluster.program) };
     this.watchers = [
@@ -153,6 +159,13 @@ export class ClusterRun {
       requireSame(await readRevisions(member, last), revisions, member.name);
     }
     return revisions;
+  }
+
+  private mustRest(): boolean {
+    const { acknowledgedWrites } = this.load;
+    if (!this.cluster.members.some(({ isStarting }) => isStarting))
+      this.writesBeforeStart = acknowledgedWrites;
+    return acknowledgedWrites - this.writesBeforeStart > MAX_WRITES_IN_A_START;
   }
 
   /** The revision of a linearizable read. */
