@@ -109,8 +109,12 @@ export function isFromOwnCluster(call: Call, options: ServerOptions): boolean {
   );
 }
 
-/** Whether a call to one of `urls` can have this Host header. Node.js omits the ports 80 and 443. */
+/**
+ * Whether a call to one of `urls` can have this Host header. etcd sends the URL's host and port. kvorum omits the ports
+ * 80 and 443, and sends `localhost` over a Unix socket.
+ */
 function hasHost(urls: readonly string[], host: string): boolean {
+  if (host === 'localhost' && urls.some((url) => url.startsWith('unix'))) return true;
   const endings = ['', ':80', ':443'].map((port) => `//${host.toLowerCase()}${port}`);
   return urls.some((url) => endings.some((ending) => url.toLowerCase().endsWith(ending)));
 }
@@ -139,9 +143,7 @@ export function findUnadvertised(
     ...advertised,
     ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
   ];
-  if (!host || !own.every(isLocalUrl)) return undefined;
-  // Every call over a Unix socket has this Host header.
-  if (host === 'localhost' && own.some((url) => url.startsWith('unix'))) return undefined;
+  if (!host || !own.every(isLocalUrl) || hasHost(own, host)) return undefined;
   // A join compares addresses, so `localhost` may stand for 127.0.0.1.
   if (hasHost(own.map(withoutLocalhost), withoutLocalhost(host))) return undefined;
   const callerUrls = members.flatMap(({ peerUrls }) => peerUrls);

@@ -17,6 +17,13 @@ test('a call over a Unix socket, whose Host is localhost, proves no missing sett
   assert.ok(!isRefused('unixs://a:2380', 'localhost'));
 });
 
+test('a call over a Unix socket counts at a member that also has another peer URL', () => {
+  const advertisePeerUrls = ['unix://a:2380', 'http://a.example:2380'];
+  assert.ok(isDialed({ host: 'localhost' }, { advertisePeerUrls }));
+  assert.ok(isDialed({ host: 'a:2380' }, { advertisePeerUrls }));
+  assert.ok(!isDialed({ host: 'localhost' }, { advertisePeerUrls: advertisePeerUrls.slice(1) }));
+});
+
 test('a Host without a port stands for port 80 or 443', () => {
   assert.ok(!isRefused('http://127.0.0.1:80', '127.0.0.1'));
   assert.ok(isRefused('http://localhost:2380', '10.0.0.4'));
