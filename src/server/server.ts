@@ -67,6 +67,15 @@ const QUERY_TIMEOUT_MS = 5000;
 /** After its removal, a member continues to respond for this time. */
 const REMOVED_STOP_DELAY_MS = 1000;
 
+interface ServerHooks {
+  /** This member leads, and has applied all earlier entries. */
+  tookOver(): void;
+  /** The member is about to become ready. If it is stopped now, it serves no client. */
+  beforeServing(): void;
+  /** Its log has its last entry. */
+  stopping(): Promise<void>;
+}
+
 /**
  * A running member: the one list of its parts, and the order in which they start and stop. It serves
  * clients as soon as it is {@link ready}. `start/guarded-server.ts` opens its data, and decides when it may
@@ -147,8 +156,7 @@ export class KvorumServer {
   readonly logger: Logger;
   /** If set, the member stores this text when it stops, and refuses to start again (`base/layout.ts`). */
   protected exclusion: string | undefined;
-  /** `tookOver`: this member leads, and has applied all earlier entries. `stopping`: its log has its last entry. */
-  protected hooks: { tookOver(): void; stopping(): Promise<void> } | undefined;
+  protected hooks: ServerHooks | undefined;
   readonly #rootPassword: RootPasswordDependencies;
   /** Whether no move to new addresses is under way. */
   #hasArrived = false;
@@ -365,6 +373,7 @@ export class KvorumServer {
     await this.publisher.published;
     await this.#versions.decidedIfAlone();
     await settleRootPassword(this.options, this.#rootPassword);
+    if (!this.scope.isClosed) this.hooks?.beforeServing();
     // A stop also ends the wait for the password.
     if (!this.scope.isClosed) resolveReady();
   }

@@ -91,6 +91,7 @@ export class GuardedServer extends KvorumServer {
     peers.attach(guard, stops, this.lateCalls);
     this.hooks = {
       tookOver: () => this.#timelineKeeper.tookOver(),
+      beforeServing: () => this.lateCalls.check(),
       stopping: () => data.timelineFile.save(),
     };
   }

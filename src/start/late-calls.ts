@@ -36,7 +36,9 @@ export class LateCalls {
   readonly #options: ServerOptions;
   readonly #data: OwnData;
   readonly #dependencies: LateCallsDependencies;
-  #last: { readonly call: Call; readonly atMs: number } | undefined;
+  /** The newest call that was meant for this member. */
+  #call: Call | undefined;
+  #reported: { readonly call: Call; readonly atMs: number } | undefined;
 
   constructor(options: ServerOptions, data: OwnData, dependencies: LateCallsDependencies) {
     this.#options = options;
@@ -45,21 +47,28 @@ export class LateCalls {
   }
 
   get recent(): Call | undefined {
-    const { call, atMs = 0 } = this.#last ?? {};
+    const { call, atMs = 0 } = this.#reported ?? {};
     return this.#dependencies.scope.nowMs() - atMs < RECENT_MS ? call : undefined;
   }
 
   /** A member with another cluster id has dialed this one. */
   calledByOther(call: Call): void {
+    if (this.#options.hasRandomPeerPort || call.peerUrls.length === 0) return;
+    if (!isFromOwnCluster(call, this.#options)) return;
+    this.#call = call;
+    this.check();
+  }
+
+  /** Call it before serving clients: the next call may come after a write, which would make the cluster stay. */
+  check(): void {
     const { scope, driver, stop } = this.#dependencies;
-    const options = this.#options;
     const { state } = this.#data;
-    if (options.hasRandomPeerPort || call.peerUrls.length === 0) return;
-    if (!hasBeenAlone(this.#data) || !isFromOwnCluster(call, options)) return;
+    const call = this.#call;
+    if (call === undefined || !hasBeenAlone(this.#data)) return;
     // Before an entry of its own term, the store may lack writes.
     if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
-    if (isUnwritten(state, options)) stop(new LateCallError(call));
-    else this.#last = { call, atMs: scope.nowMs() };
+    if (isUnwritten(state, this.#options)) stop(new LateCallError(call));
+    else this.#reported = { call, atMs: scope.nowMs() };
   }
 }
 

@@ -124,6 +124,21 @@ test('after a late call, a member that has its peer URL joins by itself', async 
   assert.doesNotMatch(cluster.log.join('\n'), /fatal/);
 });
 
+test('a member that is dialed during its bootstrap never serves the empty store', async () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const cluster = await withJoiner(seed % 2 ? WITHOUT_SETTINGS : {}, seed);
+    const { a, b } = cluster;
+    await add(cluster);
+    // The bootstrap then takes long enough for a call to arrive.
+    b.disk.slownessMs = 100;
+    b.start();
+    await cluster.until(() => !b.isAlive || Boolean(b.service));
+    assert.ok(cluster.plans.includes('b: found'));
+    if (seed % 2) assert.match(String(b.failure), NAMES_THE_SETTINGS);
+    else assert.equal(b.server?.clusterId, a.server?.clusterId);
+  }
+});
+
 test('an unused cluster of one that was never called joins with the right settings', async () => {
   const cluster = await withJoiner(WITHOUT_SETTINGS);
   await start(cluster, cluster.b);
