@@ -84,14 +84,11 @@ export class GuardedServer extends KvorumServer {
     this.timelineGuard = guard;
     this.standingAnswers = new StandingAnswers(options, own, { ...tools, guard, hold });
     this.#timelineKeeper = new TimelineKeeper(options, own, { ...tools, publisher });
-    this.lateCalls = new LateCalls(options, own, {
-      ...tools,
-      stop: (error) => this.stopWith(error),
-    });
+    this.lateCalls = new LateCalls(options, own, { scope, stop: (error) => this.stopWith(error) });
     peers.attach(guard, stops, this.lateCalls);
     this.hooks = {
       tookOver: () => this.#timelineKeeper.tookOver(),
-      beforeServing: () => this.lateCalls.check(),
+      beforeServing: () => this.lateCalls.beforeServing(),
       stopping: () => data.timelineFile.save(),
     };
   }

@@ -1,7 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Call } from '../peer/index.js';
 import type { ServerOptions } from '../server/options.js';
-import type { RaftDriver } from '../server/replication/raft-driver.js';
 import { isFromOwnCluster } from './known-cluster.js';
 import type { OwnData } from './landmarks.js';
 import { timelineOf } from './own-timeline.js';
@@ -23,7 +22,6 @@ export class LateCallError extends Error {
 
 export interface LateCallsDependencies {
   readonly scope: Clock;
-  readonly driver: Pick<RaftDriver, 'isLeader' | 'term'>;
   readonly stop: (error: Error) => void;
 }
 
@@ -38,6 +36,7 @@ export class LateCalls {
   readonly #dependencies: LateCallsDependencies;
   /** The newest call that was meant for this member. */
   #call: Call | undefined;
+  #hasStarted = false;
   #reported: { readonly call: Call; readonly atMs: number } | undefined;
 
   constructor(options: ServerOptions, data: OwnData, dependencies: LateCallsDependencies) {
@@ -56,17 +55,23 @@ export class LateCalls {
     if (this.#options.hasRandomPeerPort || call.peerUrls.length === 0) return;
     if (!isFromOwnCluster(call, this.#options)) return;
     this.#call = call;
-    this.check();
+    if (this.#hasStarted) this.#check();
   }
 
-  /** Call it before serving clients: the next call may come after a write, which would make the cluster stay. */
-  check(): void {
-    const { scope, driver, stop } = this.#dependencies;
+  /**
+   * Judges a call that has arrived during the start. Any earlier, the log may have entries that are not applied, so the
+   * next start could not tell that the cluster is unused. Any later, a client's write could make it stay.
+   */
+  beforeServing(): void {
+    this.#hasStarted = true;
+    this.#check();
+  }
+
+  #check(): void {
+    const { scope, stop } = this.#dependencies;
     const { state } = this.#data;
     const call = this.#call;
     if (call === undefined || !hasBeenAlone(this.#data)) return;
-    // Before an entry of its own term, the store may lack writes.
-    if (!driver.isLeader || state.backend.consistentTerm < driver.term) return;
     if (isUnwritten(state, this.#options)) stop(new LateCallError(call));
     else this.#reported = { call, atMs: scope.nowMs() };
   }

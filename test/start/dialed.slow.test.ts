@@ -7,7 +7,7 @@ import { Cluster } from '../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { SimClient } from '../sim/client.js';
 import { SimCluster } from './sim-cluster.js';
-import { alone, assertStayOut, start } from './steps.js';
+import { alone, assertStayOut, SAVE_MS, start } from './steps.js';
 
 const DEFAULT_URLS = ['http://localhost:2380'];
 const WITHOUT_SETTINGS = {
@@ -138,6 +138,24 @@ test('a member that is dialed during its bootstrap never serves the empty store'
     else assert.equal(b.server?.clusterId, a.server?.clusterId);
   }
 });
+
+for (const slownessMs of [30, 150, 600]) {
+  test(`an unused cluster of one gives way at its next start, with a disk of ${slownessMs} ms`, async () => {
+    const cluster = await withJoiner({});
+    const { b } = cluster;
+    await start(cluster, b);
+    await cluster.run(SAVE_MS);
+    b.kill();
+    await add(cluster);
+    b.disk.slownessMs = slownessMs;
+    const earlier = cluster.plans.length;
+    const plans = () => cluster.plans.slice(earlier);
+    b.start();
+    await cluster.until(() => plans().length >= 2);
+    assert.deepEqual(plans().slice(0, 2), ['b: restart', 'b: set-aside']);
+    await untilJoined(cluster);
+  });
+}
 
 test('an unused cluster of one that was never called joins with the right settings', async () => {
   const cluster = await withJoiner(WITHOUT_SETTINGS);
