@@ -51,7 +51,7 @@ RUN for program in etcd etcdctl etcdutl kvorum; do \
     done \
     && mkdir -p /var/lib/etcd /var/log/etcd /var/etcd \
     && chmod 0777 /var/lib/etcd /var/log/etcd /var/etcd
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 # The commit, and the address of the repository.
 ARG REVISION
 ARG SOURCE

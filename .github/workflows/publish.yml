@@ -1,4 +1,4 @@
-# Publishes a release from a tag such as v0.6.0. After a failure, run the jobs again.
+# Publishes a release from a tag such as v0.7.0. After a failure, run the jobs again.
 # scripts/release/README.md lists the settings. npm's trusted publishing knows this file by its name.
 name: Publish
 

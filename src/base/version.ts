@@ -8,7 +8,7 @@ export const API_VERSION = '3.7';
 export const GIT_SHA: string = 'unknown';
 
 /** This project's own version, as in package.json. */
-export const KVORUM_VERSION = '0.6.0';
+export const KVORUM_VERSION = '0.7.0';
 
 /** Whether a compiled file with these constants is of the running version and commit. */
 export const isOfThisBuild = (code: string): boolean =>

@@ -15,6 +15,7 @@ const FORMATS: Readonly<Record<string, number>> = {
   '0.4.0': 3,
   '0.5.0': 3,
   '0.6.0': 3,
+  '0.7.0': 3,
 };
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
