@@ -14,6 +14,7 @@ export const COMMITS = [
   'cf445dfd',
   'a1384cf1',
   '9c301e89',
+  '9d2e589a',
 ];
 
 /** The built package under test; another checkout shows that a test is true to its commit. */

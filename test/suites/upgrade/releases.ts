@@ -13,6 +13,7 @@ import { PATIENCE_MS } from '../../support/wait.js';
 
 /** By commit. "Versions" in docs/compatibility.md says what each lacks. */
 export const PREDECESSORS = new Map([
+  ['9d2e589a', { name: 'kvorum 0.6.0', hasTimelineIds: true }],
   ['9c301e89', { name: 'kvorum 0.5.0', hasTimelineIds: true }],
   ['a1384cf1', { name: 'kvorum 0.4.0', hasTimelineIds: true }],
   ['cf445dfd', { name: 'kvorum 0.3.0', hasTimelineIds: true }],
