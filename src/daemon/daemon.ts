@@ -5,6 +5,7 @@ import { DAMAGED_MEMBER, layoutOf, MEMBER_DIRECTORY } from '../base/layout.js';
 import { eventFields, eventOf } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
+import { maskArguments, maskUrls } from '../base/secrets.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
 import { namingVariables } from '../config/environment.js';
 import {
@@ -78,7 +79,7 @@ export async function runDaemon(
     const versions = { 'kvorum-version': KVORUM_VERSION, 'etcd-version': SERVER_VERSION };
     logger.info('kvorum, an etcd-compatible key-value server', versions);
     logNotices(logger, outcome.notices);
-    logger.info('Running: ', { args: [process.argv[1] ?? 'etcd', ...argv] });
+    logger.info('Running: ', { args: maskArguments([process.argv[1] ?? 'etcd', ...argv]) });
   };
   try {
     if (outcome instanceof StartError) {
@@ -256,7 +257,8 @@ async function fail(
     writeSync(2, failure.report.text);
   } else {
     const { level, message } = failure.report.line;
-    const fields = namingVariables(failure.report.line.fields, notices);
+    const fields = { ...namingVariables(failure.report.line.fields, notices) };
+    if (typeof fields.error === 'string') fields.error = maskUrls(fields.error);
     const advice =
       Sandbox.ofProcess(process.env)?.adviceFor(error, config) ??
       (config && adviceFor(error, config));

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Backup } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import { maskArguments } from '../base/secrets.js';
 import type { Findings } from '../findings/index.js';
 import { formatId } from '../membership/index.js';
 import type { KvorumServer } from '../server/index.js';
@@ -262,7 +263,7 @@ function handleDebugVars(
   if (refuseOtherMethods(request, response)) return;
   const { heapBytes, usedHeapBytes, externalBytes, residentBytes } = memoryFigures();
   const variables = {
-    cmdline: process.argv,
+    cmdline: maskArguments(process.argv),
     file_descriptor_limit: processFigures().maxFileDescriptors ?? 0,
     memstats: {
       Alloc: usedHeapBytes,

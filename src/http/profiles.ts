@@ -7,6 +7,7 @@ import { refusalOfAdmin } from '../api/index.js';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { maskArguments } from '../base/secrets.js';
 import { type Profiler, ProfilerBusyError } from '../profiling/index.js';
 import type { KvorumServer } from '../server/index.js';
 import { hostOf } from './access.js';
@@ -81,7 +82,7 @@ export class Profiles {
     if (name === '') {
       response.writeHead(200, { 'Content-Type': 'text/html; charset=utf-8' }).end(INDEX);
     } else if (name === 'cmdline') {
-      sendText(response, 200, process.argv.join('\0'));
+      sendText(response, 200, maskArguments(process.argv).join('\0'));
     } else if (name === 'heap' && format === 'heapsnapshot') {
       await this.#sendSnapshot(request, response);
     } else if (isProfileName(name) && (format === 'pprof' || format === FORMATS[name])) {
