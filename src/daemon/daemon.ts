@@ -89,7 +89,7 @@ export async function runDaemon(
     logger = openLog(outcome.config, reporter);
     introduce();
     logger.info('starting an etcd server', describeSettings(outcome.config));
-    warnOfUnit(argv, outcome.config, logger);
+    checkUnit(argv, outcome.config, logger);
     await serve(outcome.config, logger, reporter);
   } catch (error) {
     const config = outcome instanceof StartError ? undefined : outcome.config;
@@ -97,14 +97,26 @@ export async function runDaemon(
   }
 }
 
-/** These faults of a systemd unit do not end the start. The member would run without its backup, or lose its data at the next stop. */
-function warnOfUnit(argv: readonly string[], config: Config, logger: Logger): void {
-  if (argv.length === 0 && process.env.DAEMON_ARGS?.trim()) {
+/**
+ * Reports the faults of a systemd unit. Those that would lose data or settings end the first start. A member that has
+ * its data goes on, and so does one that is only a child of the service, as in a build server's tests.
+ * @throws StartError
+ */
+function checkUnit(argv: readonly string[], config: Config, logger: Logger): void {
+  const { DAEMON_ARGS = '', SYSTEMD_EXEC_PID = process.pid } = process.env;
+  const mayRefuse = (): boolean =>
+    Number(SYSTEMD_EXEC_PID) === process.pid &&
+    !hasLog(layoutOf(config.dataDir, config.walDir).walDirectory);
+  if (argv.length === 0 && DAEMON_ARGS.trim() !== '') {
+    const problem = 'DAEMON_ARGS is set, but its flags were not passed';
     const advice = 'append $DAEMON_ARGS to ExecStart= in the unit, as in deploy/etcd.service';
-    logger.warn('DAEMON_ARGS is set, but its flags were not passed', { advice });
+    if (mayRefuse()) throw invalidConfig(problem, advice);
+    logger.warn(problem, { advice });
   }
-  for (const obstacle of Sandbox.ofProcess(process.env)?.obstacles(config) ?? []) {
-    logger.warn('the service cannot use a path as configured', { ...obstacle });
+  const obstacles = Sandbox.ofProcess(process.env)?.obstacles(config) ?? [];
+  for (const { path, advice, losesData } of obstacles) {
+    if (losesData && mayRefuse()) throw invalidConfig(`${path} would lose its data`, advice);
+    logger.warn('the service cannot use a path as configured', { path, advice });
   }
 }
 

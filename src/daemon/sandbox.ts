@@ -15,6 +15,8 @@ interface Use {
 export interface Obstacle {
   readonly path: string;
   readonly advice: string;
+  /** The member could store data there, and would not find it after a stop. */
+  readonly losesData: boolean;
 }
 
 /** Linux's own limit, which ends a loop of links. */
@@ -81,10 +83,11 @@ export class Sandbox {
       // A service works in /, and to open that would end the sandbox.
       const remedy =
         isAbsolute(path) && directory !== '/' ? steps : 'give a path below /var/lib/etcd';
-      return { path, advice: `${real} is ${state}: ${remedy}` };
+      return { path, advice: `${real} is ${state}: ${remedy}`, losesData: false };
     };
     if (mount.root.includes('/systemd-private-')) {
-      return advise('private to this service, and emptied at each stop', 'PrivateTmp=false');
+      const state = 'private to this service, and emptied at each stop';
+      return { ...advise(state, 'PrivateTmp=false'), losesData: directory === path };
     }
     if (mount.root.includes('/inaccessible/')) {
       const isHome = /\/(home|root|run\/user)$/.test(mount.point);

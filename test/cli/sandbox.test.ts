@@ -57,6 +57,15 @@ test('what the service can use gets no advice', NEEDS_LINUX, async () => {
   assert.equal(Sandbox.ofProcess({}), undefined);
 });
 
+test('what is written to a private /tmp would be lost, except for logs', NEEDS_LINUX, async () => {
+  const losesData = async (flag: string): Promise<boolean> =>
+    sandbox.obstacles(await configWith(flag)).some((obstacle) => obstacle.losesData);
+  for (const flag of ['data-dir=', 'wal-dir=', 'backup-url=file://', 'witness-url=file://'])
+    assert.ok(await losesData(`--${flag}/var/tmp/a`), flag);
+  for (const flag of ['--log-outputs=/var/tmp/log', '--data-dir=/home/a'])
+    assert.ok(!(await losesData(flag)), flag);
+});
+
 test('a link counts as the place to which it leads', NEEDS_LINUX, async (t) => {
   const link = join(temporaryDirectory(t), 'link');
   symlinkSync('/home/a', link);

@@ -70,6 +70,24 @@ test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', 
   assert.doesNotMatch(await logWith('--name=a'), /DAEMON_ARGS/);
 });
 
+test('if the unit drops DAEMON_ARGS, only a member that has its data starts', async (t) => {
+  const member = await startMember(t);
+  await member.stop();
+  const endOf = async (dataDir: string, more = {}): Promise<string> => {
+    // The missing certificate ends the start before it listens.
+    const url = 'https://127.0.0.1:0';
+    const urls = { ETCD_LISTEN_CLIENT_URLS: url, ETCD_ADVERTISE_CLIENT_URLS: url };
+    const environment = { DAEMON_ARGS: '--name=a', ETCD_DATA_DIR: dataDir, ...urls, ...more };
+    const words = [join(repositoryRoot, 'bin', 'etcd')];
+    const { stderr } = await runCommand(process.execPath, words, { environment });
+    return stderr.trimEnd().split('\n').at(-1) ?? '';
+  };
+  assert.match(await endOf(temporaryDirectory(t)), /DAEMON_ARGS is set.*"advice":"append/);
+  assert.match(await endOf(member.dataDirectory), /--cert-file/);
+  // The unit belongs to another program, which has started this one.
+  assert.match(await endOf(temporaryDirectory(t), { SYSTEMD_EXEC_PID: '1' }), /--cert-file/);
+});
+
 test('the audit log of the guide is where the unit lets the service write', () => {
   const guide = readFileSync(join(repositoryRoot, 'docs', 'security.md'), 'utf8');
   const [, directory] = /--audit-log=\/var\/log\/(\w+)\//.exec(guide) ?? [];

@@ -152,6 +152,13 @@ describe('a fresh machine', () => {
     });
   }
 
+  test('a new member does not serve from a directory that is emptied at each stop', async () => {
+    await machine.run(`${settings('ETCD_DATA_DIR=/tmp/data')}\n${edit()}
+      systemctl reset-failed; ! systemctl restart etcd`);
+    await machine.until('journalctl -u etcd | grep "would lose its data.*PrivateTmp=false"');
+    await machine.run('systemctl stop etcd; systemctl reset-failed');
+  });
+
   test('a certificate in a home directory gets advice, too', async () => {
     const files = ['ETCD_CERT_FILE=/home/anna/m1.crt', 'ETCD_KEY_FILE=/home/anna/m1.key'];
     const urls = ['LISTEN', 'ADVERTISE'].map(
