@@ -1,14 +1,16 @@
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { acceptHold, type Clock, systemClock } from '../base/clock.js';
 import { withCause } from '../base/errors.js';
+import { layoutOf } from '../base/layout.js';
 import { eventFields } from '../base/log-events.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { Scope } from '../base/scope.js';
 import { type Config, startFailed } from '../config/index.js';
+import { hasLog } from '../config/load.js';
 import { discoverCluster, type Resolver, systemResolver } from '../discovery/index.js';
-import { Findings } from '../findings/index.js';
+import { anyOf, Findings } from '../findings/index.js';
 import { MemberHttp } from '../http/index.js';
 import type { MvccStore } from '../mvcc/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
@@ -37,7 +39,7 @@ import {
   withBoundPorts,
 } from './sockets.js';
 import { type Surroundings, surroundingsOf } from './surroundings.js';
-import { connectTls, tlsOptions } from './tls.js';
+import { connectTls, tlsOptions, unmadeCheck } from './tls.js';
 import { dangerOfWebUi, type OpenWebUi, openWebUi } from './web-ui.js';
 import type { OpenWitness } from './witness.js';
 
@@ -150,6 +152,16 @@ export async function startMember(
   tlsToPeers.follow(opening);
   try {
     surroundings = surroundingsOf(config, sockets, { peerTls, clientTls, clock });
+    const unmade = anyOf([
+      unmadeCheck('peer', config, peerTls),
+      unmadeCheck('client', config, clientTls),
+    ]);
+    if (unmade) {
+      // etcd accepts such flags, so a member that has served with them must go on.
+      const { walDirectory } = layoutOf(config.dataDir, config.walDir);
+      if (run.settled === undefined && !hasLog(walDirectory)) throw startFailed(unmade);
+      log.warn(unmade);
+    }
     // 3. Find the other members, and open the data directory.
     const clientUrls = sockets.clients.served.map(servedUrl);
     const peerUrls = sockets.peers.served.map(servedUrl);

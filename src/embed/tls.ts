@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { withCause } from '../base/errors.js';
 import { certificateDirectory } from '../base/layout.js';
+import { isLocalUrl } from '../base/local-url.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
@@ -8,6 +9,7 @@ import type { PeerTls, PeerUrl } from '../peer/index.js';
 import {
   CertificateEnds,
   hasNoCertificate,
+  requiresClientCertificates,
   selfSignedFiles,
   TlsAcceptor,
   TlsConnector,
@@ -35,11 +37,7 @@ export function tlsOptions(
   dependencies: TlsDependencies,
 ): TlsOptions {
   const { logger } = dependencies;
-  const given = side === 'client' ? config.clientTls : config.peerTls;
-  const urls =
-    side === 'client'
-      ? [...config.listenClientUrls, ...config.listenClientHttpUrls]
-      : config.listenPeerUrls;
+  const { given, urls } = settingsOf(side, config);
   let options = plainOptions(given, config);
   if (given.autoTls && !hasNoCertificate(options)) {
     logger.warn(`ignoring ${side} auto TLS since certs given`);
@@ -54,9 +52,9 @@ export function tlsOptions(
         dependencies,
       ),
     );
-    // As in etcd, all other files are ignored in this case.
-    const { cipherSuites, minVersion, maxVersion } = options;
-    options = { ...NOTHING, ...files, cipherSuites, minVersion, maxVersion, isSelfSigned: true };
+    // etcd ignores all other files here. Peers then have no certificate that a CA could vouch for, but clients may.
+    const checksClients = side === 'client' && given.clientCertAuth && given.trustedCaFile !== '';
+    options = { ...options, ...(checksClients ? {} : NOTHING), ...files, isSelfSigned: true };
   }
   if (!hasNoCertificate(options)) {
     logger.info(`starting with ${side} TLS`, {
@@ -66,6 +64,39 @@ export function tlsOptions(
   }
   checkUrls(side, urls, options, logger);
   return options;
+}
+
+function settingsOf(side: TlsSide, config: Config) {
+  const { clientTls, peerTls, listenClientUrls, listenClientHttpUrls, listenPeerUrls } = config;
+  return side === 'client'
+    ? { given: clientTls, urls: [...listenClientUrls, ...listenClientHttpUrls] }
+    : { given: peerTls, urls: listenPeerUrls };
+}
+
+/**
+ * Describes a check of certificates that the flags ask for, and that no URL of this side makes. Plain
+ * URLs that only this machine reaches do not count: a single member often has the flags of a cluster.
+ */
+export function unmadeCheck(side: TlsSide, config: Config, tls: TlsOptions): string | undefined {
+  const { given, urls } = settingsOf(side, config);
+  const prefix = side === 'peer' ? 'peer-' : '';
+  const [flag] =
+    Object.entries({
+      [`${prefix}client-cert-auth`]: given.clientCertAuth,
+      [`${side}-cert-allowed-cn`]: given.allowedCommonNames.length > 0,
+      [`${side}-cert-allowed-hostname`]: given.allowedHostnames.length > 0,
+      [`${side}-crl-file`]: given.revocationListFile !== '',
+    }).find(([, isGiven]) => isGiven) ?? [];
+  const isSecure = urls.some((url) => url.secure);
+  const isMoot = isSecure
+    ? requiresClientCertificates(tls)
+    : urls.every(({ text }) => isLocalUrl(text));
+  if (flag === undefined || isMoot) return undefined;
+  let remedy = `set --${prefix}client-cert-auth and --${prefix}trusted-ca-file`;
+  if (!isSecure) remedy = `use https in --listen-${side}-urls`;
+  else if (side === 'peer' && tls.isSelfSigned)
+    remedy = 'use certificates of a CA instead of --peer-auto-tls';
+  return `--${flag} has no effect, so ${side}s need no certificate: ${remedy}, or remove that flag`;
 }
 
 /**

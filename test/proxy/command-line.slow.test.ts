@@ -74,6 +74,13 @@ test('what the proxies do not have they refuse with one line', async () => {
   assert.match(stderr, /^--experimental-leasing-prefix is not supported: .*\n$/);
 });
 
+test('the gRPC proxy refuses a list of revoked certificates if it would ask for none', async () => {
+  const words = ['grpc-proxy', 'start', '--listen-addr=127.0.0.1:0', '--client-crl-file=revoked'];
+  const { exitCode, stderr } = await runCommand(ETCD, words);
+  assert.equal(exitCode, 1);
+  assert.match(stderr, /^--client-crl-file needs --trusted-ca-file/);
+});
+
 /** Starts a proxy on a free port; resolves to its address when it has written `word`. */
 async function start(t: TestContext, words: readonly string[], word: string): Promise<string> {
   const [port = 0] = await freePorts(1);

@@ -49,6 +49,11 @@ function checkOptions(options: OptionValues): void {
   if (options.boolean('auto-tls') && options.integer('self-signed-cert-validity') === 0) {
     throw failure('selfSignedCertValidity is invalid,it should be greater than 0');
   }
+  if (options.text('client-crl-file') !== '' && options.text('trusted-ca-file') === '') {
+    throw failure(
+      '--client-crl-file needs --trusted-ca-file: otherwise clients need no certificate',
+    );
+  }
   if (options.text('experimental-leasing-prefix') !== '') {
     const instead = 'omit it, and use serializable reads where slightly old data is acceptable';
     throw failure(`--experimental-leasing-prefix is not supported: ${instead}`);
