@@ -19,7 +19,7 @@ import { type FullDisk, GuardedServer, type Restarts } from '../start/index.js';
 import { nodeDisk } from '../storage/disk.js';
 import { HeldDisk } from '../storage/held-disk.js';
 import { holdsOf } from '../storage/holds.js';
-import { requiresClientCertificates } from '../transport/index.js';
+import { requiresClientCertificates, type TlsOptions } from '../transport/index.js';
 import { createClientService, type ServeDependencies } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
@@ -40,7 +40,7 @@ import {
 } from './sockets.js';
 import { type Surroundings, surroundingsOf } from './surroundings.js';
 import { connectTls, tlsOptions, unmadeCheck } from './tls.js';
-import { dangerOfWebUi, type OpenWebUi, openWebUi } from './web-ui.js';
+import { dangerOfWebUi, needsNoLogin, type OpenWebUi, openWebUi } from './web-ui.js';
 import type { OpenWitness } from './witness.js';
 
 export interface StartDependencies {
@@ -216,7 +216,7 @@ export async function startMember(
   if (repairs.signal.aborted) stop();
   repairs.signal.addEventListener('abort', stop);
   try {
-    const opened = { server, sockets, storage, surroundings };
+    const opened = { server, sockets, storage, surroundings, clientTls };
     return await serve(config, opened, { logger, clock, random, writeAudit });
   } finally {
     repairs.signal.removeEventListener('abort', stop);
@@ -228,6 +228,7 @@ interface OpenedMember {
   readonly server: GuardedServer;
   readonly sockets: Sockets;
   readonly surroundings: Surroundings;
+  readonly clientTls: TlsOptions;
   /** Where continuous backups are stored, if anywhere. */
   readonly storage: BackupStorage | undefined;
 }
@@ -235,7 +236,7 @@ interface OpenedMember {
 /** The second half of {@link startMember}. */
 async function serve(
   config: Config,
-  { server, sockets, storage, surroundings }: OpenedMember,
+  { server, sockets, storage, surroundings, clientTls }: OpenedMember,
   dependencies: Pick<StartDependencies, 'logger' | 'clock' | 'random' | 'writeAudit'>,
 ): Promise<RunningServer> {
   const { logger, clock, random, writeAudit } = dependencies;
@@ -287,7 +288,7 @@ async function serve(
   void server.stopped.then(() => tracing?.stop());
   const serving = { logger: log, clock, http, findings, tracer: tracing?.tracer, writeAudit };
   checkKubeadmConfig(config, server.store, log);
-  await serveClients(config, server, sockets, { ...serving, webUi });
+  await serveClients(config, server, sockets, { ...serving, webUi, clientTls });
   return {
     clientUrls: sockets.clients.served.map(servedUrl),
     pageUrls: sockets.webUi.served.map(webUiUrl),
@@ -326,7 +327,8 @@ async function serveClients(
   config: Config,
   server: GuardedServer,
   { clients, httpClients, webUi: uiListeners }: Sockets,
-  dependencies: ServeDependencies & { readonly webUi: OpenWebUi | undefined },
+  dependencies: ServeDependencies &
+    Pick<OpenedMember, 'clientTls'> & { readonly webUi: OpenWebUi | undefined },
 ): Promise<void> {
   const { logger, http, webUi } = dependencies;
   const { grpc, openGateway } = await createClientService(server, config, dependencies);
@@ -334,9 +336,10 @@ async function serveClients(
   httpClients.serveHttp(http.clients);
   const uiAddresses = uiListeners.served;
   if (webUi !== undefined) {
-    webUi.serveMethods(openGateway);
+    const isOpen = needsNoLogin(clients.served, dependencies.clientTls);
+    webUi.serveMethods(openGateway, () => isOpen || server.auth.isEnabled);
     for (const served of uiAddresses) {
-      const warning = dangerOfWebUi(served, config, server.auth.isEnabled);
+      const warning = dangerOfWebUi(served, server.auth.isEnabled);
       if (warning !== undefined) logger.warn(warning, { address: served.address });
     }
     logger.info('serving the web UI', { urls: uiAddresses.map(webUiUrl) });

@@ -40,7 +40,7 @@ export function surroundingsOf(
     exposure: (hasUsers) => ({
       open_access: anyOf([
         dangerOfPeerPort(peerAddresses, checksPeers, hasUsers),
-        ...new Set(uiAddresses.map((served) => dangerOfWebUi(served, config, hasUsers))),
+        ...new Set(uiAddresses.map((served) => dangerOfWebUi(served, hasUsers))),
       ]),
       // Authentication protects the client port. An open peer port then has a finding of its own.
       open_to_network: !hasUsers && open,

@@ -21,7 +21,7 @@ export interface WebUiDependencies {
 
 export interface OpenWebUi extends HttpService {
   /** Until then, the web UI shows only the findings. */
-  serveMethods(openGateway: OpenGateway): void;
+  serveMethods(openGateway: OpenGateway, admitsOtherMachines: () => boolean): void;
 }
 
 /** Serves the web UI on `--listen-ui-urls`. The web UI's module is loaded only here. */
@@ -40,7 +40,8 @@ export async function openWebUi(
   );
   return {
     handler: webUi.handler,
-    serveMethods: (openGateway) => webUi.attach(openGateway(readingMethods)),
+    serveMethods: (openGateway, admitsOtherMachines) =>
+      webUi.attach(openGateway(readingMethods), admitsOtherMachines),
   };
 }
 
@@ -63,17 +64,14 @@ export function checkWebUiUrls(urls: readonly ListenUrl[], clientTls: TlsOptions
 }
 
 /**
- * The warning to log if the web UI can be read by anybody on the network; undefined if it is limited to users
- * or to this machine.
+ * Whether the web UI shows other machines no more than the client port does, even without users. Either it demands
+ * the same certificates, or the client port is open to them too.
  */
-export function dangerOfWebUi(
-  served: ServedAddress,
-  { clientTls }: Pick<Config, 'clientTls'>,
-  hasUsers: boolean,
-): string | undefined {
-  if (isLocal(served)) return undefined;
-  if (!hasUsers && !clientTls.clientCertAuth) {
-    return 'everybody who can reach this address can read the whole store in the web UI: enable authentication';
-  }
-  return served.isSecure ? undefined : 'passwords for the web UI are sent unencrypted: use https';
+export const needsNoLogin = (clients: readonly ServedAddress[], clientTls: TlsOptions): boolean =>
+  requiresClientCertificates(clientTls) || !clients.every(isLocal);
+
+/** Undefined unless others on the network can read what users type into the web UI. */
+export function dangerOfWebUi(served: ServedAddress, hasUsers: boolean): string | undefined {
+  if (isLocal(served) || served.isSecure || !hasUsers) return undefined;
+  return 'passwords for the web UI are sent unencrypted: use https';
 }

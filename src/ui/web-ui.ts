@@ -34,6 +34,7 @@ export class WebUi {
   readonly #dependencies: WebUiDependencies;
   readonly #log: LimitedLog;
   #gateway: Pick<Gateway, 'handle'> | undefined;
+  #admitsOtherMachines = (): boolean => true;
 
   private constructor(assets: Assets, options: WebUiOptions, dependencies: WebUiDependencies) {
     this.#assets = assets;
@@ -51,8 +52,9 @@ export class WebUi {
    * `gateway` has only the methods that the web UI may call. Before the member is ready there is none:
    * it may not have applied the entry that switches authentication on.
    */
-  attach(gateway: Pick<Gateway, 'handle'>): void {
+  attach(gateway: Pick<Gateway, 'handle'>, admitsOtherMachines: () => boolean): void {
     this.#gateway = gateway;
+    this.#admitsOtherMachines = admitsOtherMachines;
   }
 
   readonly handler: RequestListener = (request, response) => {
@@ -81,6 +83,10 @@ export class WebUi {
       const name = JSON.stringify(host);
       return { status: 421, reason: `the host name ${name} is not in --host-whitelist` };
     }
+    if (!this.#admitsOtherMachines() && !isFromThisMachine(request)) {
+      const reason = 'other machines need a login: enable authentication, or use a tunnel';
+      return { status: 403, reason };
+    }
     // Allow links from other sites to the web UI. The other site cannot read the response.
     const isFileRequest = request.method === 'GET' && (path === '/' || path.startsWith(UI_PATH));
     if (isFileRequest || this.#visitors.isOwn(request)) return undefined;
@@ -103,6 +109,11 @@ export class WebUi {
     sendText(response, 404, '404 page not found\n');
   }
 }
+
+/** A Unix socket has no addresses, so both are equal. */
+const isFromThisMachine = ({ socket }: IncomingMessage): boolean =>
+  socket.remoteAddress === socket.localAddress ||
+  /^(?:::ffff:)?127\./.test(socket.remoteAddress ?? '');
 
 interface VisitorOptions {
   /** Allowed host names for this machine, in addition to `localhost` and IP addresses. */

@@ -1,13 +1,16 @@
 /** What others could try with the web UI's listener: none of it may work. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import test from 'node:test';
-import { defaultConfig, loadConfig } from '../../src/config/index.js';
-import { dangerOfWebUi } from '../../src/embed/web-ui.js';
+import { startServer } from 'kvorum';
+import { loadConfig } from '../../src/config/index.js';
+import { dangerOfWebUi, needsNoLogin } from '../../src/embed/web-ui.js';
 import { GATEWAY_ROUTES } from '../../src/http/gateway/routes.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { PLAIN } from '../transport/tls-server.js';
 import { startWithPage } from './served-page.js';
 
 interface Answer {
@@ -156,13 +159,43 @@ test('--ui alone serves this machine, with TLS where clients have it', async (t)
   assert.equal((await ask(`${page}/v3/kv/range`, range)).status, 200);
 });
 
-test('who serves the web UI to a network is told what that means', () => {
-  const config = defaultConfig();
+test('who serves the web UI to a network without TLS is told what that means', () => {
   const served = { address: '0.0.0.0:2382', isUnix: false, isSecure: false };
-  assert.match(dangerOfWebUi(served, config, false) ?? '', /read the whole store/);
-  assert.match(dangerOfWebUi(served, config, true) ?? '', /passwords .* unencrypted/);
-  assert.equal(dangerOfWebUi({ ...served, isSecure: true }, config, true), undefined);
+  assert.match(dangerOfWebUi(served, true) ?? '', /passwords .* unencrypted/);
+  assert.equal(dangerOfWebUi({ ...served, isSecure: true }, true), undefined);
   for (const address of ['127.0.0.1:2382', '[::1]:2382']) {
-    assert.equal(dangerOfWebUi({ ...served, address }, config, false), undefined);
+    assert.equal(dangerOfWebUi({ ...served, address }, true), undefined);
   }
+});
+
+test('other machines need a login, unless a certificate or the client port gives them as much', () => {
+  const at = (address: string) => [{ address, isUnix: false, isSecure: false }];
+  assert.ok(!needsNoLogin(at('127.0.0.1:2379'), PLAIN));
+  assert.ok(needsNoLogin(at('0.0.0.0:2379'), PLAIN));
+  assert.ok(needsNoLogin(at('127.0.0.1:2379'), { ...PLAIN, trustedCaFile: 'ca.crt' }));
+});
+
+test('the web UI shows another machine the store only while there are users', async (t) => {
+  const page = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  await using etcd = await startServer({ flags: { 'listen-ui-urls': page, 'bcrypt-cost': 4 } });
+  const call = (url: string, path: string, body: object, headers = {}) =>
+    ask(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers });
+  const read = (headers = {}) => call(page, 'kv/range', { key: 'AA==' }, headers);
+  assert.equal((await read()).status, 200);
+  const disguise = (message: unknown): void => {
+    const { socket } = message as { readonly socket: object };
+    Object.defineProperty(socket, 'remoteAddress', { value: '192.0.2.1', configurable: true });
+  };
+  subscribe('http.server.request.start', disguise);
+  t.after(() => unsubscribe('http.server.request.start', disguise));
+  assert.match((await read()).text, /other machines need a login/);
+
+  const root = { name: 'root', password: 'word' };
+  await call(etcd.url, 'auth/user/add', root);
+  await call(etcd.url, 'auth/user/grant', { user: 'root', role: 'root' });
+  await call(etcd.url, 'auth/enable', {});
+  const { token } = JSON.parse((await call(page, 'auth/authenticate', root)).text);
+  assert.equal((await read({ authorization: token })).status, 200);
+  await call(etcd.url, 'auth/disable', {}, { authorization: token });
+  assert.equal((await read()).status, 403);
 });
