@@ -74,7 +74,7 @@ export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<C
 /** {@link startCluster} with what is not promised to other programs, for `kvorum demo`. */
 export function startThreadedCluster(options: WithSizes<ClusterOptions>): Promise<ThreadedCluster> {
   return stayAwake(async () => {
-    warnOfDataDir(options);
+    refuseDataDir(options);
     checkOptions('startCluster', options, OPTION_NAMES);
     const { members: count = 3, flags, log } = options;
     if (!Number.isInteger(count) || count < 1) {
@@ -101,12 +101,12 @@ export function startThreadedCluster(options: WithSizes<ClusterOptions>): Promis
 }
 
 /** The types have no directory, but JavaScript may give one, and expect its data there. */
-function warnOfDataDir(options: {
+function refuseDataDir(options: {
   readonly dataDir?: unknown;
   readonly flags?: FlagValues | undefined;
 }): void {
   if ((options?.dataDir ?? options?.flags?.['data-dir']) === undefined) return;
-  process.emitWarning('startCluster keeps no data: use startServer({ dataDir }) for each member');
+  throw new TypeError('startCluster keeps no data: use startServer({ dataDir }) for each member');
 }
 
 /** If most members run, an election takes one or two election timeouts. */

@@ -14,6 +14,13 @@ export type WithSizes<Options extends { readonly flags?: unknown }> = Omit<Optio
   readonly flags?: FlagsWithSizes<Options['flags']>;
 };
 
+/** Flags whose names are no program's own settings, and without which the data is open to others. */
+const PROTECTIONS = [
+  'initial-root-password-file',
+  'client-cert-auth',
+  'backup-encryption-key-file',
+];
+
 /**
  * Warns of options that are ignored: a program may keep settings of its own in the same object. It
  * refuses what would go wrong: with `datadir` for `dataDir`, the data would be deleted.
@@ -31,7 +38,9 @@ export function checkOptions(caller: string, options: unknown, known: readonly s
     if (value === undefined || known.includes(name)) continue;
     const text = `${caller} has no option ${JSON.stringify(name)}. ${hintFor(name, known)}`;
     const losesData = sameName(name, known) === 'dataDir' && options.dataDir === undefined;
-    if (losesData) throw new TypeError(text);
+    const protection = sameName(name, PROTECTIONS);
+    const staysOpen = protection && value && !Object.hasOwn(options.flags || {}, protection);
+    if (losesData || staysOpen) throw new TypeError(text);
     process.emitWarning(text);
   }
   const { dataDir, members, flags } = options;

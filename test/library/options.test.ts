@@ -57,15 +57,20 @@ test('an option of another type is refused, and not turned into a text', async (
   await assert.rejects(startCluster({ members: '3' }), /members must be a number$/);
 });
 
-test('a cluster warns of a directory for its data, which it does not keep', async (t) => {
-  const warnings = warningsOf(t);
+test('a cluster refuses a directory for its data, which it would not keep', async () => {
   for (const options of [{ dataDir: 'data' }, { flags: { 'data-dir': 'data' } }]) {
     // The number of members is checked next, and spares this test a cluster.
     await assert.rejects(
       Reflect.apply(startCluster, undefined, [{ ...options, members: 0 }]),
-      /cannot have 0 members/,
+      /keeps no data/,
     );
-    assert.match(warnings.splice(0).join(), /keeps no data/);
+  }
+});
+
+test('a protection that is given as an option instead of a flag is refused', async () => {
+  for (const options of [{ initialRootPasswordFile: 'file' }, { 'client-cert-auth': true }]) {
+    for (const start of [startServer, startCluster])
+      await assert.rejects(Reflect.apply(start, undefined, [options]), /Did you mean flags: /);
   }
 });
 
