@@ -78,7 +78,7 @@ export const importKeys: Command = {
   usage: 'import <file, URL, or - for standard input>',
   summary: 'Writes the keys of a file of "export" or "get -w json"',
   options: [
-    booleanOption('yes', 'also if that replaces values', 'y'),
+    booleanOption('yes', 'also if that replaces values, or can cost a volume', 'y'),
     booleanOption('allow-empty-values', 'accept a file in which no key has a value'),
     ...RENAME_OPTIONS,
     ...PLAN_OPTIONS,
@@ -114,10 +114,13 @@ export const importKeys: Command = {
       ).catch(unchanged);
       for (const note of [...reader.notes, ...renaming.notes])
         terminal.writeError(`note: ${note}\n`);
-      const mustAsk = plan.keys.replace.count > 0 && !options.boolean('yes');
+      const replaces = plan.keys.replace.count > 0;
+      const isRisky = replaces || (plan.writes > 0 && plan.objects.mayCostVolume);
+      const mustAsk = isRisky && !options.boolean('yes');
       await run.show(plan, mustAsk || options.boolean('dry-run'));
       if (options.boolean('dry-run')) return;
-      if (mustAsk) throw new Error(`the file would replace values.\n${run.confirmation(plan)}`);
+      const risk = replaces ? 'would replace values' : 'can cost a volume: see the warning above';
+      if (mustAsk) throw new Error(`the file ${risk}.\n${run.confirmation(plan)}`);
       await run.apply(plan);
     });
   },

@@ -190,6 +190,11 @@ export class ObjectChecks {
     for (const text of sideEffectsOf(write)) count(this.#sideEffects, text, write.key);
   }
 
+  /** Whether a write could not be checked, and may make Kubernetes delete a volume. */
+  get mayCostVolume(): boolean {
+    return this.#sideEffects.has(HIDDEN_HARM) || this.#notes.has(UNSEEN_DEPENDENTS);
+  }
+
   /** Empty if the plan has no object of Kubernetes. */
   describe(): string {
     return [

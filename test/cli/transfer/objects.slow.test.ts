@@ -289,6 +289,16 @@ describe('a plan', { concurrency: 4 }, () => {
     assert.match(await store.kvorum(undo), /can cost a volume/);
   });
 
+  it('imports an encrypted volume only after a confirmation', async () => {
+    const { prefix, file } = await change({ [VOLUME]: encrypted('1') }, {});
+    const { stdout, stderr, exitCode } = await store.run('import -', file);
+    assert.match(stdout, /can cost a volume/);
+    assert.match(stderr, /Nothing was changed. To do this, add: --yes/);
+    assert.equal(exitCode, 1);
+    assert.equal(await store.kvorum(`get ${prefix}${VOLUME}`), '');
+    assert.match(await store.kvorum('import - --yes', file), /Done: 1 of 1 key/);
+  });
+
   it('warns a user who may not read what an object owns', async (t) => {
     const own = await startStore(t, { flags: ['--bcrypt-cost=4'] });
     const small = await own.put({
