@@ -1,10 +1,13 @@
 import { join } from 'node:path';
-import { isClosed, lostRootRecords } from '../../auth/index.js';
+import { type AuthRecord, enabledRecord, isClosed, lostRootRecords } from '../../auth/index.js';
 import { EMPTY_REVISION } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE, RETIRED_DATABASE } from '../../base/layout.js';
 import { RevisionGaps } from '../../mvcc/revision-gaps.js';
 import { encodeMainRevision, mainOfRevisionKey } from '../../mvcc/revision-key.js';
+import { decodeInternalRequest, RequestKind } from '../../proto/internal-request.js';
+import { WireError } from '../../proto/wire.js';
+import { EntryType } from '../../raft/index.js';
 import { RestoreError } from '../../server/errors.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import {
@@ -278,14 +281,21 @@ export class Salvage {
       throw new RestoreError(`no key can be read in ${memberDirectory}${advice}`);
     }
     if (this.#mayLackEntries(made) && !doubtSettings(notes)) notes.push(settingsEndAt(made));
-    if (!(await changeStore(result.backendPath, this.#dependencies, isClosed)))
-      notes.push(...authenticationNotes(notes));
+    if (!(await changeStore(result.backendPath, this.#dependencies, isClosed))) {
+      const isFlagInDoubt = notes.some((note) => note.doubtsAuthentication);
+      if (doubtSettings(notes) && (await this.#endsWithUsers(isFlagInDoubt ? 0 : made.index))) {
+        await changeStore(result.backendPath, this.#dependencies, (backend) =>
+          putAll(backend, [enabledRecord(true)]),
+        );
+        result = { ...result, isExact: false };
+        notes.push({ text: 'authentication is switched on, because the WAL has writes of users' });
+      } else notes.push(...authenticationNotes(notes));
+    }
     if (!result.isExact) {
       await changeStore(result.backendPath, this.#dependencies, (backend) => {
         const records = lostRootRecords(backend);
         if (records.length === 0) return;
-        for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
-        backend.closeGroup();
+        putAll(backend, records);
         notes.push({
           text: 'the user root was lost, and is back without a password: after the start, run "etcdutl reset-root-password"',
         });
@@ -293,6 +303,23 @@ export class Salvage {
     }
     const texts = notes.map(({ text }) => text);
     return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...texts] };
+  }
+
+  /** Whether the entries after `index` show that authentication was on in the end. */
+  async #endsWithUsers(index: number): Promise<boolean> {
+    let isOn = false;
+    for await (const { type, data } of this.#log.entriesAfter(index)) {
+      if (type !== EntryType.normal) continue;
+      try {
+        const { kind, requester } = decodeInternalRequest(data);
+        // etcd names a certificate's owner also without authentication. A store without users has the revision 1.
+        isOn = kind !== RequestKind.authDisable && (isOn || requester.authRevision > 1);
+      } catch (error) {
+        // A leader's first entry is empty, and etcd has written entries of its v2 API.
+        if (!(error instanceof WireError)) throw error;
+      }
+    }
+    return isOn;
   }
 
   /** Only a whole WAL shows that nothing came after a state: the metadata can lose its log without a trace. */
@@ -328,6 +355,11 @@ export class Salvage {
       ...others.map((directory) => `to read ${directory} instead, name it in --data-dir`),
     ];
   }
+}
+
+function putAll(backend: Backend, records: readonly AuthRecord[]): void {
+  for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
+  backend.closeGroup();
 }
 
 /** Whether a revision after this one lacks records, which only a compaction or damage can cause. */

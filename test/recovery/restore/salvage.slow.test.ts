@@ -18,10 +18,13 @@ import { runEtcdutl } from '../../../src/cli/etcdutl.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { hashKvOfFile, snapshotStatus } from '../../../src/recovery/restore/index.js';
 import { connect } from '../../backup/saved.js';
+import { runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
+import { repositoryRoot } from '../../support/repository.js';
 import { sized } from '../../support/size.js';
 
+const KVORUM = join(repositoryRoot, 'bin', 'kvorum');
 const KEYS = 60;
 const textOf = (key: number): string => `value ${key};`.padEnd(300, '.');
 
@@ -280,4 +283,36 @@ test('a salvage saves what is readable', async (t) => {
         );
     }
   });
+});
+
+test('a salvage keeps authentication on if the WAL shows that it was', async (t) => {
+  const member = await startMember(t, { flags: ['--bcrypt-cost=4'] });
+  const ctl = ({ clientUrl }: { readonly clientUrl: string }, ...words: string[]) =>
+    runCommand(process.execPath, [KVORUM, `--endpoints=${clientUrl}`, ...words]);
+  const root = '--user=root:word';
+  for (const words of [
+    ['put', 'key 0', textOf(0)],
+    ['put', 'key 1', textOf(1)],
+    ['user', 'add', 'root:word'],
+    ['auth', 'enable'],
+    [root, 'put', 'key 2', textOf(2)],
+  ])
+    assert.equal((await ctl(member, ...words)).exitCode, 0);
+  const damages = [loseStore, spoil('.wal', 1)];
+  const closed = copyOf(t, member.dataDirectory, damages);
+  await ctl(member, root, 'auth', 'disable');
+  await member.stop();
+
+  const readFrom = async (dataDir: string): Promise<string> => {
+    const { file, text } = await salvage(t, dataDir);
+    const dataDirectory = temporaryDirectory(t);
+    await etcdutl('snapshot', 'restore', file, `--data-dir=${dataDirectory}`);
+    const restored = await startMember(t, { dataDirectory });
+    const { stdout, stderr } = await ctl(restored, 'get', 'key 0');
+    await restored.stop();
+    return text + stdout + stderr;
+  };
+  assert.match(await readFrom(closed), /holds a part.*reset-root-password.*user name is empty/s);
+  const opened = copyOf(t, member.dataDirectory, damages);
+  assert.match(await readFrom(opened), /holds all.*value 0;/s);
 });
