@@ -144,7 +144,7 @@ resources:
 
 # Whether members must (required) or should (preferred) run on different nodes.
 antiAffinity: preferred
-# Replaces antiAffinity.
+# Replaces antiAffinity=preferred, and adds to required.
 affinity: {}
 nodeSelector: {}
 tolerations: []

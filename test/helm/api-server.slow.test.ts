@@ -160,6 +160,21 @@ test('a real API server', async (t) => {
     assert.equal(status, 422);
   });
 
+  await t.test('refuses a first password for a cluster that serves already', async () => {
+    const auth = { rootPasswordSecretName: 'root' };
+    for (const release of ['open', 'unstarted']) await assertInstalls(release, {});
+    await assertInstalls('unstarted', { auth });
+    const path = `${STATEFUL_SETS}/open-kvorum`;
+    await client.call('PATCH', `${path}/status`, { status: { replicas: 3, readyReplicas: 3 } });
+    const { stderr } = await install('open', { auth });
+    assert.match(stderr, /enables authentication only in a new cluster/);
+    const [, name = '', value] = / annotate statefulset open-kvorum (\S+)=(\w+)/.exec(stderr) ?? [];
+    await client.call('PATCH', path, { metadata: { annotations: { [name]: value } } });
+    await assertInstalls('open', { auth });
+    await client.call('PATCH', path, { metadata: { annotations: { [name]: null } } });
+    await assertInstalls('open', { auth, members: 5 });
+  });
+
   await t.test('keeps them also if only the claims of a release are left', async () => {
     await client.create(`${NAMESPACE}/persistentvolumeclaims`, {
       metadata: { name: 'data-gone-kvorum-2', labels: { 'kvorum/members': '3' } },

@@ -241,10 +241,22 @@ test('values without an effect that chart 0.1 has accepted get a warning', async
     enabled: false,
     serviceMonitor: { interval: '1m' },
     global: { storageClass: 'fast' },
-    antiAffinity: 'required',
-    affinity: { nodeAffinity: {} },
   };
-  assert.equal((await notes(values)).match(/WARNING: .* no effect/g)?.length, 6);
+  assert.equal((await notes(values)).match(/WARNING: .* no effect/g)?.length, 5);
+});
+
+test('antiAffinity=required also holds beside an affinity', async (t) => {
+  const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+  const affinityOf = async (values: object) =>
+    (await render(t, values)).find('StatefulSet').spec.template.spec.affinity;
+  const [apart] = (await affinityOf({ antiAffinity: 'required' })).podAntiAffinity[REQUIRED];
+  const own = { topologyKey: 'zone', labelSelector: { matchLabels: { a: 'b' } } };
+  const affinity = { nodeAffinity: {}, podAntiAffinity: { [REQUIRED]: [own] } };
+  assert.deepEqual(await affinityOf({ affinity }), affinity);
+  assert.deepEqual(await affinityOf({ affinity, antiAffinity: 'required' }), {
+    nodeAffinity: {},
+    podAntiAffinity: { [REQUIRED]: [own, apart] },
+  });
 });
 
 const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
@@ -310,6 +322,8 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ extraArgs: ['--ui'], extraEnv: [{ name: 'ETCD_UI', value: 'true' }] }, /also in extraArgs/],
   [{ extraArgs: ['--data-dir=/tmp'] }, /the chart sets --data-dir itself/],
   [{ extraArgs: ['--wal-dir=/tmp'] }, /--wal-dir does not work with this chart/],
+  [{ extraArgs: ['--force-new-cluster'] }, /each pod a cluster of its own/],
+  [{ extraEnv: [{ name: 'ETCD_FORCE_NEW_CLUSTER', value: '1' }] }, /a cluster of its own/],
   [{ podLabels: { 'app.kubernetes.io/name': 'x' } }, /podLabels: the chart sets/],
 ];
 

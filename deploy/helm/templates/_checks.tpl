@@ -24,6 +24,7 @@
 {{- include "kvorum.checkEffects" . -}}
 {{- include "kvorum.checkExtras" . -}}
 {{- include "kvorum.checkInstalled" . -}}
+{{- include "kvorum.checkFirstPassword" . -}}
 {{- include "kvorum.checkRestart" . -}}
 {{- end -}}
 
@@ -174,6 +175,9 @@
 {{- if has $flag (list "--config-file" "--wal-dir") -}}
 {{- fail (printf "%s: %s does not work with this chart" $source $flag) -}}
 {{- end -}}
+{{- if and (eq $flag "--force-new-cluster") (gt (int $.Values.members) 1) -}}
+{{- fail (printf "%s: %s would make each pod a cluster of its own: see \"Lost volumes\" in the chart's README" $source $flag) -}}
+{{- end -}}
 {{- end -}}
 {{- range $label, $_ := include "kvorum.selector" . | fromYaml -}}
 {{- if hasKey ($.Values.podLabels | default dict) $label -}}
@@ -209,6 +213,16 @@ is found here; then the API server refuses a change, because a claim template is
 {{- if and .hasSet (ne .hasStorage $.Values.storage.enabled) -}}
 {{- fail (print "storage.enabled cannot be changed: " $anew) -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A ready pod has data, and the flag changes nothing there. Only the operator knows whether that data has users. */}}
+{{- define "kvorum.checkFirstPassword" -}}
+{{- $name := include "kvorum.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $isAdded := and .Values.auth.rootPasswordSecretName (not (contains "--initial-root-password-file" (toJson $set))) -}}
+{{- if and $isAdded (dig "status" "readyReplicas" 0 $set) (ne (dig "metadata" "annotations" "kvorum/authentication" "" $set) "enabled") -}}
+{{- fail (printf "auth.rootPasswordSecretName enables authentication only in a new cluster, and this one has data. Run `etcdctl user add root` and `etcdctl auth enable`. Then leave the value out, or confirm with `kubectl -n %s annotate statefulset %s kvorum/authentication=enabled`" .Release.Namespace $name) -}}
 {{- end -}}
 {{- end -}}
 

@@ -149,15 +149,15 @@ spec:
         claimName: {{ . | quote }}
     {{- end }}
   affinity:
-    {{- if .Values.affinity }}
+    {{- if eq .Values.antiAffinity "required" }}
+    {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+    {{- $rules := get $affinity "podAntiAffinity" | default dict }}
+    {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+    {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kvorum.ownSelector" . | fromYaml)) }}
+    {{- $_ := set $rules $required (append (get $rules $required | default list) $apart) }}
+    {{- set $affinity "podAntiAffinity" $rules | toYaml | nindent 4 }}
+    {{- else if .Values.affinity }}
     {{- toYaml .Values.affinity | nindent 4 }}
-    {{- else if eq .Values.antiAffinity "required" }}
-    podAntiAffinity:
-      requiredDuringSchedulingIgnoredDuringExecution:
-        - topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels:
-              {{- include "kvorum.ownSelector" . | nindent 14 }}
     {{- else }}
     podAntiAffinity:
       preferredDuringSchedulingIgnoredDuringExecution:
