@@ -182,29 +182,47 @@ describe('against a member', () => {
       4,
       'Error:  105: Key already exists (/d/b/c)\n',
     ]);
-    assert.deepEqual(await old('update', '/d/a', '4'), [0, '4\n']);
-    assert.deepEqual(await old('update', '/d/z', '4'), [4, 'Error:  100: Key not found (/d/z)\n']);
+    assert.deepEqual(await old('set', '/d/a', '4'), [0, '4\n']);
     assert.deepEqual(await old('ls', '/d'), [0, '/d/a\n/d/b\n']);
     assert.deepEqual(await old('ls', '-p', '/d'), [0, '/d/a\n/d/b/\n']);
     assert.deepEqual(await old('ls', '--recursive', '/d'), [0, '/d/a\n/d/b\n/d/b/c\n']);
     assert.deepEqual(await old('get', '/d/a'), [0, '4\n']);
     assert.equal((await run('get', '/d/a')).stdout.toString(), '/d/a\n4\n');
-    assert.deepEqual(await old('rm', '/d/a'), [0, 'PrevNode.Value: 4\n']);
-    assert.deepEqual(await old('rm', '/d/b'), [4, 'Error:  102: Not a file (/d/b)\n']);
-    assert.deepEqual(await old('rm', '--recursive', '/d/b'), [0, '']);
-    assert.deepEqual(await old('ls', '/d'), [4, 'Error:  100: Key not found (/d)\n']);
+    assert.deepEqual(await old('ls', '/e'), [4, 'Error:  100: Key not found (/e)\n']);
+    for (const value of ['first', 'renewed'])
+      assert.deepEqual(await old('set', '--ttl=600', '/alive', value), [0, `${value}\n`]);
+  });
+
+  test('a clean-up of version 2 reaches no key, user or role of version 3', async () => {
+    const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientAddress };
+    await run('put', '/registry/pod', 'live');
+    const before = await run('get', '/registry/pod', '-w=json');
+    for (const line of [
+      'rm --recursive /registry',
+      'rm /registry/pod',
+      'rmdir /registry',
+      'update /registry/pod gone',
+      'auth disable',
+      'user add --no-password ann',
+      'role add guest',
+    ]) {
+      const { code, stderr } = await etcdctl(line.split(' '), { environment });
+      assert.equal(code, 1, line);
+      assert.match(stderr, /is not supported\. For the data of version 3, run "\w+" without/);
+    }
+    const expiry = await etcdctl(['set', '--ttl=1', '/registry/pod', ''], { environment });
+    assert.match(expiry.stderr, /105: Key already exists/);
+    const after = await run('get', '/registry/pod', '-w=json');
+    assert.deepEqual(JSON.parse(`${after.stdout}`).kvs, JSON.parse(`${before.stdout}`).kvs);
   });
 
   test('version 2 does not change the root, nor everything below it', async () => {
     const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientAddress };
     await run('put', '/kept', '1');
     for (const root of ['', '/', '//', 'kept/..']) {
-      for (const [name, ...others] of [['rm', '--recursive'], ['rm']]) {
-        const { code, stderr } = await etcdctl([name ?? '', root, ...others], { environment });
+      for (const name of ['set', 'mk']) {
+        const { code, stderr } = await etcdctl([name, root, 'x'], { environment });
         assert.deepEqual([code, stderr], [4, 'Error:  107: Root is read only (/) [0]\n']);
-      }
-      for (const name of ['set', 'mk', 'update']) {
-        assert.equal((await etcdctl([name, root, 'x'], { environment })).code, 4);
       }
     }
     assert.equal((await run('get', '/kept')).stdout.toString(), '/kept\n1\n');

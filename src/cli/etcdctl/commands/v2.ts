@@ -1,5 +1,5 @@
 /**
- * The commands of etcdctl before version 3 (ETCDCTL_API=2): `set`, `get`, `ls`, `rm`, `mk`, `update`. They
+ * The commands of etcdctl before version 3 (ETCDCTL_API=2): `set`, `get`, `ls` and `mk`. They
  * use the same keys as all other commands. Every path with keys below it is a directory.
  */
 import { posix } from 'node:path';
@@ -24,14 +24,12 @@ import { Session } from '../session.js';
 
 /** Error numbers of the old API. The exit code is 4 for all of them. */
 const KEY_NOT_FOUND = 100;
-const NOT_A_FILE = 102;
 const NODE_EXISTS = 105;
 const ROOT_IS_READ_ONLY = 107;
 const EXIT_API_ERROR = 4;
 
 const ERROR_TEXTS: Readonly<Record<number, string>> = {
   [KEY_NOT_FOUND]: 'Key not found',
-  [NOT_A_FILE]: 'Not a file',
   [NODE_EXISTS]: 'Key already exists',
   [ROOT_IS_READ_ONLY]: 'Root is read only',
 };
@@ -53,8 +51,7 @@ function keyOf(invocation: Invocation): string {
 }
 
 /**
- * The key of a command that changes it. An empty one comes from a variable that is not set, and would be the root, with
- * everything below it.
+ * The key of a command that changes it. An empty one comes from a variable that is not set, and would be the root.
  * @throws CommandError
  */
 function changedKey(invocation: Invocation): string {
@@ -86,33 +83,33 @@ async function connect(session: Session): Promise<Calls> {
   };
 }
 
-/** Writes a key only if it exists, or only if it does not; returns the previous value. */
+/** With a TTL, it never replaces a key without one: that is a way to delete it, and it may be a key of version 3. */
 async function write(
   connection: Calls,
   invocation: Invocation,
-  wanted: 'any' | 'missing' | 'existing',
+  wanted: 'any' | 'missing',
 ): Promise<void> {
   const [key, value] = [changedKey(invocation), newValue(invocation)];
   const name = bytesOfText(key);
   const ttl = invocation.options.integer('ttl');
   const lease = ttl > 0 ? (await connection.unary(Lease.methods.leaseGrant, { ttl })).id : 0n;
-  const { EQUAL, GREATER } = Compare_CompareResult;
-  const result = wanted === 'missing' ? EQUAL : GREATER;
-  const condition = { key: name, target: Compare_CompareTarget.CREATE, createRevision: 0, result };
-  const answer = await connection.unary(KV.methods.txn, {
-    compare: wanted === 'any' ? [] : [condition],
-    success: [{ requestPut: { key: name, value, lease } }],
-  });
-  if (answer.succeeded) return;
-  const number = wanted === 'missing' ? NODE_EXISTS : KEY_NOT_FOUND;
-  throw apiError(number, key, answer.header?.revision ?? 0);
+  const { EQUAL, NOT_EQUAL } = Compare_CompareResult;
+  const { CREATE, LEASE } = Compare_CompareTarget;
+  const isMissing = { key: name, target: CREATE, createRevision: 0, result: EQUAL };
+  const expires = { key: name, target: LEASE, lease: 0n, result: NOT_EQUAL };
+  const conditions =
+    wanted === 'missing' ? [[isMissing]] : ttl > 0 ? [[isMissing], [expires]] : [[]];
+  let revision = 0;
+  for (const compare of conditions) {
+    const success = [{ requestPut: { key: name, value, lease } }];
+    const answer = await connection.unary(KV.methods.txn, { compare, success });
+    if (answer.succeeded) return;
+    revision = answer.header?.revision ?? 0;
+  }
+  throw apiError(NODE_EXISTS, key, revision);
 }
 
-function writeCommand(
-  name: string,
-  summary: string,
-  wanted: 'any' | 'missing' | 'existing',
-): Command {
+function writeCommand(name: string, summary: string, wanted: 'any' | 'missing'): Command {
   return {
     usage: `${name} <key> <value>`,
     summary,
@@ -202,38 +199,24 @@ const ls: Command = {
   },
 };
 
-const rm: Command = {
-  usage: 'rm <key>',
-  summary: 'Removes a key, or a directory with --recursive',
-  options: [booleanOption('recursive', 'remove everything below it too')],
-  async run(session, invocation) {
-    const key = changedKey(invocation);
-    const connection = await connect(session);
-    const name = bytesOfText(key);
-    const answer = await connection.unary(KV.methods.deleteRange, { key: name, prevKv: true });
-    const below = await children(connection, key);
-    const revision = answer.header?.revision ?? 0;
-    if (invocation.options.boolean('recursive') && below.length > 0) {
-      const prefix = bytesOfText(baseOf(key));
-      await connection.unary(KV.methods.deleteRange, { key: prefix, rangeEnd: prefixEnd(prefix) });
-      return;
-    }
-    const previous = answer.prevKvs[0];
-    if (previous !== undefined) {
-      session.terminal.write(line(previous.value, 'PrevNode.Value: '));
-      return;
-    }
-    throw apiError(below.length > 0 ? NOT_A_FILE : KEY_NOT_FOUND, key, revision);
-  },
+/**
+ * With etcd, these commands change only the data of version 2, which is separate. A script that tidies it up must not
+ * reach the keys and users of version 3.
+ */
+const REFUSED: Readonly<Record<string, string>> = {
+  rm: 'del',
+  rmdir: 'del',
+  update: 'put',
+  auth: 'auth',
+  user: 'user',
+  role: 'role',
 };
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   set: writeCommand('set', 'Writes a key', 'any'),
   mk: writeCommand('mk', 'Writes a key that does not exist', 'missing'),
-  update: writeCommand('update', 'Writes a key that exists', 'existing'),
   get,
   ls,
-  rm,
 };
 
 const OLD_ETCDCTL: Program = {
@@ -255,7 +238,7 @@ const OLD_ETCDCTL: Program = {
 /** Whether the first word is one of the old commands. */
 export function isOldCommand(argv: readonly string[]): boolean {
   const word = argv[findPositional(argv, GLOBAL_OPTIONS)];
-  return word !== undefined && Object.hasOwn(COMMANDS, word);
+  return word !== undefined && (Object.hasOwn(COMMANDS, word) || Object.hasOwn(REFUSED, word));
 }
 
 /** Runs one of the old commands; returns the exit code. */
@@ -270,6 +253,11 @@ export async function runOldCommand(argv: readonly string[], terminal: Terminal)
     },
   });
   try {
+    const word = argv[findPositional(argv, GLOBAL_OPTIONS)] ?? '';
+    if (Object.hasOwn(REFUSED, word)) {
+      const advice = `For the data of version 3, run "${REFUSED[word]}" without ETCDCTL_API=2`;
+      throw new CommandError(EXIT.error, `version 2's "${word}" is not supported. ${advice}`);
+    }
     await program.run(argv);
     return EXIT.ok;
   } catch (error) {
