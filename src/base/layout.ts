@@ -48,11 +48,9 @@ export const DAMAGE_NOTE = 'DAMAGED';
 export const PURGE_MARK = 'PURGES';
 /** In the backend: its length is the number of starts since the last clean shutdown. */
 export const START_COUNT = 'STARTS';
-/**
- * In the snap directory: the database of an etcd that can still start here, or else a marker file.
- */
+/** In the snap directory: the database of an etcd until kvorum serves here, and then a marker file. */
 export const DATABASE = 'db';
-/** In the snap directory: etcd's database once it is outdated. */
+/** In the snap directory: etcd's database once kvorum has served here. */
 export const RETIRED_DATABASE = 'db.etcd';
 
 /** The paths in the directory `member`, or in one that will become it. */
@@ -88,6 +86,8 @@ export interface MemberLayout {
    * time, which must not force a later start.
    */
   readonly removedMark: string;
+  /** Names the directory into which `migrate --to etcd` has written this member. */
+  readonly returnedMark: string;
   /** A copy of the timeline's record, and whether the last run had `--force-new-cluster`. It may be deleted. */
   readonly timelineFile: string;
   /** The settings to force that a start has refused, and why. */
@@ -129,6 +129,7 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     sizeFile: join(memberDirectory, 'size'),
     sizeAskedFile: join(memberDirectory, 'size-asked'),
     removedMark: join(memberDirectory, 'removed'),
+    returnedMark: join(memberDirectory, 'returned'),
     timelineFile: join(memberDirectory, 'timeline'),
     forceRefusedMark: join(memberDirectory, 'force-refused'),
     knownClusterFile: join(memberDirectory, 'known-cluster'),

@@ -3,7 +3,6 @@ import type { BootstrapPeer, ConfState, MemoryStorage } from '../raft/index.js';
 import type { Disk } from '../storage/disk.js';
 import type { Snapshotter } from '../storage/snap/index.js';
 import type { Wal } from '../storage/wal/index.js';
-import type { EtcdRollback } from './etcd-rollback.js';
 import type { MemberMetrics } from './metrics.js';
 import type { StagingDirectory } from './snapshots/staging.js';
 import type { MemberState } from './state/state.js';
@@ -19,8 +18,8 @@ export interface MemberData {
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly disk: Disk;
-  /** Tracks whether the etcd that ran here before could still start on this data. */
-  readonly etcdRollback: EtcdRollback;
+  /** An etcd has run here, and the operator has not given up the way back to it with `migrate --forget`. */
+  readonly mayReturnToEtcd: boolean;
 }
 
 /** A member's log at the start, and the member's identity. */

@@ -17,17 +17,17 @@ const ADVICE = Buffer.from(
     'To go on with etcd, run "kvorum migrate --to etcd".\n',
 );
 
-/** Writes the marker, unless `snapDirectory` has a `db`. A crash leaves all of it or nothing. */
-export async function writeMarker(snapDirectory: string, disk: Disk): Promise<void> {
-  const path = join(snapDirectory, DATABASE);
-  if (!(await disk.exists(path))) await writeSmallFile(disk, path, `${FIRST_LINE}${ADVICE}`);
+/** Replaces the `db` in `snapDirectory` in one step, if there is one. */
+export function writeMarker(snapDirectory: string, disk: Disk): Promise<void> {
+  return writeSmallFile(disk, join(snapDirectory, DATABASE), `${FIRST_LINE}${ADVICE}`);
 }
 
-/** The member itself needs no marker, so it starts without one if the disk is full. */
+/** Writes the marker if there is no `db`. The member itself needs none, so it starts without one if the disk is full. */
 export async function tryToWriteMarker(
   snapDirectory: string,
   { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
 ): Promise<void> {
+  if (await disk.exists(join(snapDirectory, DATABASE))) return;
   await writeMarker(snapDirectory, disk).catch((error: unknown) => {
     logger.warn('cannot mark the data directory for other programs', { error: errorText(error) });
   });

@@ -44,7 +44,7 @@ export class MemberSnapshots {
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
     const { scope, clock, driver, node, room, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
-    const { log, state, snapshotter, staging, snapDirectory, disk, etcdRollback } = data;
+    const { log, state, snapshotter, staging, snapDirectory, disk } = data;
     const { backend, cluster } = state;
     this.#data = data;
     this.#clusterVersion = cluster.version;
@@ -89,13 +89,8 @@ export class MemberSnapshots {
         neededIndex: () => owner.neededIndex,
         allowedBytes: () => room.walAllowanceBytes,
         storeBytes: () => backend.liveBytes,
-        etcdRollback,
       },
-      {
-        // After a migration from etcd, the first truncation is not earlier than usual.
-        truncatedIndex: Math.max(log.snapshotIndex, etcdRollback.etcdIndex),
-        appliedIndex: backend.consistentIndex,
-      },
+      { truncatedIndex: log.snapshotIndex, appliedIndex: backend.consistentIndex },
     );
     this.#installer = new SnapshotInstaller({
       staging,

@@ -59,7 +59,7 @@ import { logStart } from './start-lines.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeState } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
-import { reportedVersion, supports } from './state/releases.js';
+import { isDecided, reportedVersion, supports } from './state/releases.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
 
 /** Timeout of requests to other members. */
@@ -170,7 +170,7 @@ export class KvorumServer {
     data: MemberData,
   ) {
     const { clock, logger, random, witness: place } = dependencies;
-    const { log, state, metrics, disk, etcdRollback } = data;
+    const { log, state, metrics, disk, mayReturnToEtcd } = data;
     const { memberId, clusterId, wal } = log;
     const scope = new Scope(clock);
     this.options = options;
@@ -201,7 +201,7 @@ export class KvorumServer {
     const { driver, peers, ids, proposals, reads, timeouts } = this.raft;
     const requests = new OwnRequests({ proposals, auth: state.auth, logger });
     // Each service declares which of these it needs.
-    const tools = { scope, clock: scope, random, logger, metrics, disk, etcdRollback, wal };
+    const tools = { scope, clock: scope, random, logger, metrics, disk, mayReturnToEtcd, wal };
     const raft = {
       driver,
       node: driver.node,
@@ -452,14 +452,13 @@ export class KvorumServer {
   }
 
   /**
-   * The release that this member claims to run when others ask. If an etcd may be started here again, this is
+   * The release that this member claims to run when others ask. If it may return to etcd, this is
    * the cluster's version, which no leader raises then.
    */
   get versionForPeers(): string {
     const { version } = this.cluster;
-    const isPinned =
-      this.data.etcdRollback.pinsClusterVersion(version) && !this.downgrade.info.enabled;
-    return isPinned && version !== undefined ? version : reportedVersion(version);
+    const isKept = this.data.mayReturnToEtcd && !this.downgrade.info.enabled;
+    return isKept && isDecided(version) ? version : reportedVersion(version);
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */

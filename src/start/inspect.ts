@@ -7,8 +7,13 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { CorruptStoreError } from '../mvcc/index.js';
 import { checkConsistency, checkNeverHadLog, FIND_LOG } from '../recovery/directory/log-checks.js';
-import { readDatabaseFacts } from '../recovery/migration/etcd-database.js';
-import { hasOwnData, isBehindLog } from '../recovery/migration/take-over.js';
+import {
+  type DatabasePosition,
+  readDatabasePosition,
+} from '../recovery/migration/etcd-database.js';
+import { findLockedFile } from '../recovery/migration/retire.js';
+import { reclaimReturned } from '../recovery/migration/returned-mark.js';
+import { hasOwnData } from '../recovery/migration/take-over.js';
 import type { RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase } from '../server/member-marker.js';
 import { appliedPosition } from '../server/raft-node.js';
@@ -19,7 +24,7 @@ import { type MemberState, openBackend, restoreState } from '../server/state/sta
 import { assertNotInUse, type Backend, damageBehind } from '../storage/backend/index.js';
 import { readWholeFile } from '../storage/disk.js';
 import { makeDurableDirectory } from '../storage/make-directory.js';
-import { listSegments, WalError, WalFailedError, walExists } from '../storage/wal/index.js';
+import { WalError, WalFailedError, walExists } from '../storage/wal/index.js';
 import type { Start } from './context.js';
 import {
   type BlankDirectory,
@@ -49,6 +54,8 @@ export interface OpenBackend {
    */
   readonly failed: (error: Error) => void;
   readonly passOnFailures: () => void;
+  /** That of etcd's database before the WAL was read; undefined if there is none that can be read. */
+  readonly etcdPosition?: DatabasePosition | undefined;
 }
 
 export interface OpenFiles extends OpenBackend {
@@ -118,33 +125,26 @@ async function findUnfinished({ options, layout, disk }: Start): Promise<Inspect
 
 async function inspectMember(start: Start): Promise<Inspected> {
   const { layout, disk, progress } = start;
-  await removeForeignMark(start);
+  const returned = await reclaimReturned(layout, start);
+  if (returned !== undefined) return { kind: 'locked', problem: returned };
   const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
+  const locked = etcdDatabase && (await findLockedFile(etcdDatabase, layout.walDirectory, disk));
+  if (locked)
+    return { kind: 'locked', problem: `${locked} is used by a running etcd: stop it first` };
+  await removeForeignMark(start);
+  const etcdPosition = await readDatabasePosition(disk, etcdDatabase);
   const mayConvert = etcdDatabase !== undefined && !progress.hasConverted;
-  if (mayConvert) {
-    for (const { path } of [
-      { path: etcdDatabase },
-      ...(await listSegments(disk, layout.walDirectory)),
-    ]) {
-      const problem = `${path} is used by a running etcd: stop it first`;
-      if (await disk.isLocked(path)) return { kind: 'locked', problem };
-    }
-    if (!(await hasOwnData(layout.backendPath, disk))) {
-      // The conversion reports a database that cannot be read.
-      const readApplied = (): Promise<number> =>
-        readDatabaseFacts(disk, etcdDatabase).then(
-          ({ index }) => index,
-          () => Number.POSITIVE_INFINITY,
-        );
-      await moveRestoredWal(readApplied, start);
-      return { kind: 'etcd', etcdDatabase };
-    }
+  if (mayConvert && !(await hasOwnData(layout.backendPath, disk))) {
+    // The conversion reports a database that cannot be read.
+    await moveRestoredWal(() => etcdPosition?.index ?? Number.POSITIVE_INFINITY, start);
+    return { kind: 'etcd', etcdDatabase };
   }
   await recoverStagedBackend(layout, start);
-  const opened = await openStore(start);
+  const opened = { ...(await openStore(start)), etcdPosition };
   const { backend } = opened;
   try {
-    if (mayConvert && (await isBehindLog(backend.consistentIndex, layout.walDirectory, disk))) {
+    // etcd may have run since, even on an old copy of the WAL that was put back. Then the store has another history.
+    if (mayConvert && (etcdPosition?.index ?? -1) >= backend.consistentIndex) {
       await backend.close();
       return { kind: 'etcd', etcdDatabase };
     }

@@ -18,6 +18,7 @@ import { hasPublished, refuseIfUsed, usedIdError } from './used-id.js';
 export interface Joining extends Identity {
   /** All members of the cluster, including this one. */
   readonly members: readonly ListedMember[];
+  readonly clusterVersion?: string | undefined;
 }
 
 export interface JoinOptions {
@@ -63,11 +64,11 @@ export async function joinCluster(
   if (hasPublished(own)) throw usedIdError(own);
   const identity = { memberId: own.id, clusterId: existing.clusterId };
   const others = existing.members.flatMap(({ id, peerUrls }) => (id === own.id ? [] : peerUrls));
-  await Promise.all([
-    ...others.map((url) => refuseIfKnown(url, identity, queries)),
+  const [, clusterVersion] = await Promise.all([
+    Promise.all(others.map((url) => refuseIfKnown(url, identity, queries))),
     checkVersions(existing, own.id, queries, logger),
   ]);
-  return { ...identity, members: existing.members };
+  return { ...identity, members: existing.members, clusterVersion };
 }
 
 /**
@@ -199,14 +200,14 @@ async function withAddress(text: string, queries: Names): Promise<string> {
 
 /**
  * At least one other member must answer. All answers must contain a cluster version that this member
- * supports.
+ * supports. Returns one of them.
  */
 export async function checkVersions(
   { members }: ListedCluster,
   ownId: bigint,
   queries: ClusterQueries,
   logger: Logger,
-): Promise<void> {
+): Promise<string | undefined> {
   const others = members.filter((member) => member.id !== ownId);
   const versions = await Promise.all(
     others.map((member) => clusterVersion(member, queries, logger)),
@@ -228,6 +229,7 @@ export async function checkVersions(
     isCompatible = true;
   }
   if (!isCompatible) throw new BootstrapError('incompatible with current running cluster');
+  return versions.find((version) => version !== undefined);
 }
 
 async function clusterVersion(

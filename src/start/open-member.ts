@@ -1,10 +1,10 @@
 import { eventFields } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import type { Cluster } from '../membership/index.js';
-import { findEtcdRollback } from '../recovery/migration/find-rollback.js';
+import { retiredDatabase } from '../recovery/migration/retire.js';
 import { BootstrapError, DataDirectoryError } from '../server/errors.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
-import { findEtcdDatabase, tryToWriteMarker } from '../server/member-marker.js';
+import { tryToWriteMarker } from '../server/member-marker.js';
 import type { ServerOptions, StartActivity } from '../server/options.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { actionOf, activityOf } from './activity.js';
@@ -135,10 +135,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       if (await disk.exists(path)) await disk.removeTree(path);
     }
     if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);
-    const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapDirectory, disk), log, {
-      disk,
-      logger: logger.child('server/migration'),
-    });
+    const mayReturnToEtcd = await disk.exists(retiredDatabase(snapDirectory));
     const timelineFile = new TimelineFile(files, start);
     await timelineFile.save();
     files.passOnFailures();
@@ -156,7 +153,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       snapDirectory,
       walDirectory,
       disk,
-      etcdRollback,
+      mayReturnToEtcd,
       timelineFile,
     };
   } catch (error) {

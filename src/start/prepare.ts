@@ -6,7 +6,9 @@ import { invariant } from '../base/invariant.js';
 import { layoutOf } from '../base/layout.js';
 import { type BackOff, backOffMs } from '../base/scope.js';
 import { PeerRequestError } from '../peer/index.js';
+import { retireEtcdDatabase } from '../recovery/migration/retire.js';
 import { takeOverEtcdData } from '../recovery/migration/take-over.js';
+import { refuseServedV2Keys } from '../recovery/migration/v2-keys.js';
 import { BootstrapError } from '../server/errors.js';
 import { appliedPosition } from '../server/raft-node.js';
 import { type InitialCluster, initialClusterOf } from '../server/state/initial-cluster.js';
@@ -60,11 +62,13 @@ export async function prepare(
   if (directory.kind === 'whole' && directory.givesWay) return await giveWay(directory, start);
   if (plan.kind === 'set-aside') return await setAside(directory, start);
   if (directory.kind === 'etcd') {
+    await forgetLastRun(start);
     await takeOverEtcdData({ ...layout, etcdDatabase: directory.etcdDatabase }, start);
     progress.hasConverted = true;
     return 'inspect again';
   }
   invariant(directory.kind === 'whole', 'an unusable directory is refused');
+  await retireEtcdDatabase(layout, directory.etcdPosition, start);
   if (start.flags.isForced) await forgetLastRun(start);
   await resumeLog(directory, start);
   const { cluster, store } = directory.state;
@@ -136,7 +140,11 @@ async function prepareBlank(
   const { options, layout, disk, restorer, progress } = start;
   if (kind === 'found')
     return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
-  if (kind === 'join') return await beginMember(await joinByAny(start), 'joins', opened, start);
+  if (kind === 'join') {
+    const joining = await joinByAny(start);
+    await refuseServedV2Keys(joining, start.queries);
+    return await beginMember(joining, 'joins', opened, start);
+  }
   if (kind === 'found-restored' || kind === 'found-closed') {
     await opened.backend.close();
     await takeRestored(start);
@@ -168,6 +176,7 @@ async function beginMember(
   opened: OpenBackend,
   start: Start,
 ): Promise<OpenFiles> {
+  await retireEtcdDatabase(start.layout, opened.etcdPosition, start);
   const log = await createLog(cluster, role, { ...start, failed: opened.failed });
   try {
     return {

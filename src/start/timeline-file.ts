@@ -1,6 +1,5 @@
 import { errorText } from '../base/errors.js';
 import { parseTimeline, type Timeline } from '../base/timeline.js';
-import { findEtcdDatabase } from '../server/member-marker.js';
 import { readWholeFile } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import type { Start } from './context.js';
@@ -15,7 +14,7 @@ export interface SavedTimeline {
   readonly restoredRevision: number;
   /**
    * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
-   * every start rewrites the file. An etcd would leave it as it is, so it is false beside etcd's database.
+   * every start rewrites the file. An etcd would leave it as it is, so a take-over resets it.
    */
   readonly ranWithoutForce?: boolean;
 }
@@ -82,8 +81,7 @@ export class TimelineFile {
 
   async #write(saved: SavedTimeline): Promise<void> {
     const { disk, layout, flags } = this.#dependencies;
-    const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
-    const ranWithoutForce = !flags.isForced && etcdDatabase === undefined;
+    const ranWithoutForce = !flags.isForced;
     await writeSmallFile(disk, layout.timelineFile, JSON.stringify({ ...saved, ranWithoutForce }));
   }
 }

@@ -22,7 +22,7 @@ import {
 import { promisify } from 'node:util';
 import { type Clock, sleep, systemClock } from '../base/clock.js';
 import { blocksOfPipe, isPipe, readPipe } from '../base/pipes.js';
-import { deviceNumbersOf, isLocked } from './file-locks.js';
+import { deviceNumbersOf, isLocked, refusesLock } from './file-locks.js';
 import { SpaceMeter, type SpaceSource } from './file-system-space.js';
 
 /** Called once, with `null` on success, and never during the call that received it. */
@@ -335,7 +335,8 @@ export async function whenUnused(
 
 /** The file system of an operating system, through Node's thread pool. */
 export const diskOf = (platform: NodeJS.Platform): Disk => ({
-  isLocked,
+  // Only etcd locks the files of a WAL.
+  isLocked: async (path) => (await isLocked(path)) || (path.endsWith('.wal') && refusesLock(path)),
   pipes: { isPipe, readPipe, blocksOfPipe },
   async open(path, mode, { permissions = 0o600, writesThrough = false } = {}) {
     const descriptor = await openDescriptor(path, OPEN_FLAGS[mode], permissions);

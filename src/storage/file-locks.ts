@@ -1,4 +1,5 @@
-import { readFile, realpath, stat } from 'node:fs/promises';
+import { mkdtemp, readFile, realpath, rm, stat, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 
 /**
@@ -12,6 +13,28 @@ export async function isLocked(path: string): Promise<boolean> {
   const [major, minor] = deviceNumbersOf(dev);
   const hex = (value: bigint): string => value.toString(16).padStart(2, '0');
   return locks.includes(` ${hex(major)}:${hex(minor)}:${ino} `);
+}
+
+/**
+ * Whether the kernel refuses a write lock on a file, which also shows an etcd on btrfs, or on another client of NFS.
+ * Node cannot ask for such a lock, but LevelDB does for its file `LOCK`, before it finds that there is no database.
+ * False if that cannot be tried. It would release a lock of this process, so it is only for etcd's files.
+ */
+export async function refusesLock(path: string): Promise<boolean> {
+  const directory = await mkdtemp(join(tmpdir(), 'kvorum-lock-')).catch(() => undefined);
+  if (directory === undefined) return false;
+  try {
+    const { Level } = await import('level');
+    await symlink(await realpath(path), join(directory, 'LOCK'));
+    await new Level(directory, { createIfMissing: false }).open();
+    return false;
+  } catch (error) {
+    return (
+      error instanceof Error && /LOCK: Resource temporarily unavailable/.test(`${error.cause}`)
+    );
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }
 
 /** Linux's two numbers in the `dev` of a file. */

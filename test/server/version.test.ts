@@ -69,7 +69,9 @@ function createMonitor(versions: readonly (string | undefined)[], clusterVersion
           downgrade.set(enabled, version);
         },
       },
-      etcdRollback: { pinsClusterVersion: () => state.etcdMayReturn },
+      get mayReturnToEtcd() {
+        return state.etcdMayReturn;
+      },
     },
   );
   monitor.start();
@@ -137,7 +139,7 @@ describe('The version monitor', () => {
     assert.deepEqual(state.proposed, ['3.0.0', '3.7.0']);
   });
 
-  it('leaves the version alone while the etcd that ran here before can come back', async () => {
+  it('leaves the version alone while the member may return to the etcd that ran here before', async () => {
     const { state, pass } = createMonitor([], '3.5.0');
     state.etcdMayReturn = true;
     await pass(4000);

@@ -60,9 +60,7 @@ async function returnToEtcdData(
     const { clusterVersion } = await forOwnerOf(dataDir, () => returnToEtcd(request, tools));
     await handOver(outputDir);
     const release = clusterVersion?.replace(/\.0$/, '') ?? 'any version';
-    terminal.write(
-      `${outputDir} is ready for etcd ${release}. It is the same member as in ${dataDir}: never start both.\n`,
-    );
+    terminal.write(`${outputDir} is ready for etcd ${release}.\n`);
     // With the old WAL, etcd 3.6 may not find the entry at which its database starts.
     if (request.walDir !== '')
       terminal.write('It contains the WAL too: start etcd without --wal-dir.\n');
@@ -92,12 +90,8 @@ async function check({ terminal, options: global }: UtlContext, invocation: Invo
   terminal.writeError(warningForClients(found.clusterVersion));
 }
 
-async function forget({ terminal, logger }: UtlContext, { options }: Invocation): Promise<void> {
-  const dataDir = options.text('data-dir');
-  const request = { dataDir, walDir: options.text('wal-dir') };
-  const { path, sizeBytes } = await forOwnerOf(dataDir, () =>
-    forgetEtcd(request, { disk: nodeDisk, clock: systemClock, logger }),
-  );
+async function forget({ terminal }: UtlContext, { options }: Invocation): Promise<void> {
+  const { path, sizeBytes } = await forgetEtcd(options.text('data-dir'), nodeDisk);
   terminal.write(`Removed ${path} (${formatBytes(sizeBytes)}).\n`);
 }
 
@@ -131,7 +125,7 @@ export const migrate: Command<UtlContext> = {
     ),
     textOption('output-dir', '', 'where to write it; by default <data-dir>-for-etcd'),
     textOption('target-version', '', 'for a cluster of one member: the version of etcd, like 3.6'),
-    booleanOption('forget', 'delete the old database of etcd, which kvorum has converted'),
+    booleanOption('forget', "delete the old database of etcd, and let the cluster's version rise"),
   ],
   async run(context, invocation) {
     const task = taskOf(invocation);

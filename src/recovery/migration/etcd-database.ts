@@ -69,6 +69,21 @@ export async function readDatabaseFacts(disk: Disk, path: string): Promise<Datab
   }
 }
 
+/** Every start of an etcd changes it. */
+export type DatabasePosition = Pick<DatabaseFacts, 'index' | 'transactionId'>;
+
+/** Undefined if there is no database at `path` that can be read. */
+export async function readDatabasePosition(
+  disk: Disk,
+  path: string | undefined,
+): Promise<DatabasePosition | undefined> {
+  if (path === undefined) return undefined;
+  return await readDatabaseFacts(disk, path).then(
+    ({ index, transactionId }) => ({ index, transactionId }),
+    () => undefined,
+  );
+}
+
 async function readBucket(
   buckets: readonly BoltBucket[],
   name: Bucket,

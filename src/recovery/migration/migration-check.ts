@@ -5,17 +5,17 @@ import { CorruptStoreError, type KeyValueHash } from '../../mvcc/index.js';
 import { findEtcdDatabase } from '../../server/member-marker.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
-import { isLocked } from '../../storage/file-locks.js';
 import { freeBytesIn } from '../../storage/free-bytes.js';
 import { Snapshotter } from '../../storage/snap/index.js';
-import { listSegments } from '../../storage/wal/index.js';
 import { withStoreOfFile } from '../restore/file-hash.js';
 import { checkRecord } from './convert-source.js';
 import { MigrationRefusedError, notEnoughSpace, refuseRemoved } from './errors.js';
 import { type DatabaseFacts, readDatabaseFacts } from './etcd-database.js';
 import { unknownReleaseReason } from './releases.js';
+import { findLockedFile, retiredDatabase } from './retire.js';
 import { findSource } from './source.js';
 import { isDataError, refusalOf } from './take-over.js';
+import { refuseV2Keys } from './v2-keys.js';
 
 /** The data to examine. */
 export type MigrationSubject =
@@ -63,7 +63,7 @@ export async function checkMigration(
   { disk, clock }: MigrationCheckDependencies,
 ): Promise<MigrationCheck> {
   const startMs = clock.nowMs();
-  const { path, facts, members } = await examine(subject, disk);
+  const { path, facts, members } = await examine(subject, { disk, clock });
   try {
     const found = await withStoreOfFile(
       path,
@@ -98,8 +98,11 @@ type Examined = Pick<MigrationCheck, 'path'> & {
 };
 
 /** Examines everything except the keys. */
-async function examine(subject: MigrationSubject, disk: Disk): Promise<Examined> {
-  if ('dataDir' in subject) return examineDirectory(subject, disk);
+async function examine(
+  subject: MigrationSubject,
+  { disk, clock }: MigrationCheckDependencies,
+): Promise<Examined> {
+  if ('dataDir' in subject) return examineDirectory(subject, { disk, clock });
   const path = subject.snapshotPath;
   const facts = await readDatabaseFacts(disk, path);
   const reason = unknownReleaseReason(facts);
@@ -109,19 +112,18 @@ async function examine(subject: MigrationSubject, disk: Disk): Promise<Examined>
 
 async function examineDirectory(
   { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string },
-  disk: Disk,
+  { disk, clock }: MigrationCheckDependencies,
 ): Promise<Examined> {
   const { snapDirectory, walDirectory } = layoutOf(dataDir, walDir);
   const etcdDatabase = await findEtcdDatabase(snapDirectory, disk);
+  const isKept = etcdDatabase !== undefined || (await disk.exists(retiredDatabase(snapDirectory)));
+  if (isKept && (await disk.exists(backendDirectory(dataDir)))) {
+    throw new MigrationRefusedError(`kvorum has already converted the data in ${dataDir}`);
+  }
   if (etcdDatabase === undefined) {
     throw new MigrationRefusedError(`${dataDir} contains no data of etcd`);
   }
-  if (await disk.exists(backendDirectory(dataDir))) {
-    throw new MigrationRefusedError(`kvorum has already converted the data in ${dataDir}`);
-  }
-  const segments = await listSegments(disk, walDirectory).catch(() => []);
-  for (const path of [etcdDatabase, ...segments.map((segment) => segment.path)]) {
-    if (!(await isLocked(path))) continue;
+  if (await findLockedFile(etcdDatabase, walDirectory, disk)) {
     throw new MigrationRefusedError(
       `etcd is running on ${dataDir}: stop it, or save a snapshot with "etcdctl snapshot save" and check that file`,
     );
@@ -134,6 +136,7 @@ async function examineDirectory(
   );
   try {
     const source = await findSource({ etcdDatabase, walDirectory }, { disk: reading, snapshotter });
+    await refuseV2Keys({ etcdDatabase, walDirectory }, { disk: reading, snapshotter, clock });
     if (source !== undefined) {
       const { memberId, facts, members } = source;
       // The WAL decides whether it was removed: see forgetRemovals in server/snapshots/convert.ts.

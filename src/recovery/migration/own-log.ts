@@ -4,12 +4,8 @@ import { type LogContent, readLog, startingSnapshot, walExists } from '../../sto
 import { logMismatch } from '../directory/log-mismatch.js';
 import { MigrationRefusedError } from './errors.js';
 
-/** The WAL of a member from its last snapshot record on, or only where it begins. */
-export type OwnLog = LogContent | { readonly beginsAfter: number };
-
 /**
- * Reads the WAL that continues from a member's backend. If etcd has run here since and has truncated the WAL,
- * returns only the entry after which it begins.
+ * Reads the WAL that continues from a member's backend, without the entries that the backend contains.
  *
  * @throws MigrationRefusedError if the directory contains no WAL, or another one: the member may use --wal-dir
  */
@@ -17,28 +13,30 @@ export async function readOwnLog(
   walDirectory: string,
   backend: Pick<Backend, 'consistentIndex' | 'consistentTerm'>,
   disk: Disk,
-): Promise<OwnLog> {
-  await refuseWithoutLog(walDirectory, disk);
+): Promise<LogContent> {
+  if (!(await walExists(disk, walDirectory))) {
+    throw new MigrationRefusedError(
+      `the WAL is not in ${walDirectory}: set --wal-dir to the directory of the WAL`,
+    );
+  }
   const { consistentIndex } = backend;
   const start = await startingSnapshot(disk, walDirectory, consistentIndex);
-  if (start.index > consistentIndex) return { beginsAfter: start.index };
+  if (start.index > consistentIndex) {
+    throw new MigrationRefusedError(
+      `the WAL ${walDirectory} begins after entry ${start.index}, but kvorum's data ends at entry ${consistentIndex}: ` +
+        'etcd has run here since, and its data is complete',
+    );
+  }
   const log = await readLog(disk, walDirectory, start);
   const mismatch = logMismatch(backend, {
     snapshotIndex: start.index,
     lastIndex: start.index + log.entries.length,
     termOf: (index) => (index === start.index ? start : log.entries[index - start.index - 1])?.term,
   });
-  if (mismatch === undefined) return log;
+  if (mismatch === undefined)
+    return { ...log, entries: log.entries.filter(({ index }) => index > consistentIndex) };
   throw new MigrationRefusedError(
     `kvorum's data ends at entry ${consistentIndex}, but the WAL ${walDirectory} ${mismatch}. ` +
       'Set --wal-dir to the directory of the WAL',
-  );
-}
-
-/** @throws MigrationRefusedError if the directory contains no WAL */
-export async function refuseWithoutLog(walDirectory: string, disk: Disk): Promise<void> {
-  if (await walExists(disk, walDirectory)) return;
-  throw new MigrationRefusedError(
-    `the WAL is not in ${walDirectory}: set --wal-dir to the directory of the WAL`,
   );
 }

@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.js';
 import { backendDirectory, DATABASE, layoutOf, memberLayoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
+import { findEtcdDatabase } from '../../server/member-marker.js';
 import { decodeMetadata } from '../../server/replication/log-metadata.js';
 import { DatabaseSnapshot } from '../../server/snapshots/database-snapshot.js';
 import { membershipOf } from '../../server/snapshots/frozen-membership.js';
@@ -15,7 +16,10 @@ import { createWal, type LogContent } from '../../storage/wal/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { isVacant, NewMember, type Targets } from '../directory/new-member.js';
 import { MigrationRefusedError, refuseRemoved } from './errors.js';
+import { readDatabasePosition } from './etcd-database.js';
 import { readOwnLog } from './own-log.js';
+import { retireEtcdDatabase } from './retire.js';
+import { markReturned, reclaimReturned } from './returned-mark.js';
 import { hasOwnData } from './take-over.js';
 import { parseTargetVersion, StateAtVersion } from './target-version.js';
 
@@ -51,8 +55,7 @@ export interface Returned {
  *    newer entries. It contains the member's term and vote, because the other members rely on them.
  * 3. A rename moves both to their final location. After a crash before that, no member starts
  *    there, and the next attempt starts over ({@link NewMember}).
- *
- * The member's own data is not changed.
+ * 4. The old directory gets a mark, so that the member never runs in both (`returned-mark.ts`).
  *
  * @throws MigrationRefusedError; BackendLockedError if the member is running; errors of reading its data
  */
@@ -63,15 +66,20 @@ export async function returnToEtcd(
   const { dataDir, outputDir } = options;
   const { disk, clock, logger } = dependencies;
   const path = backendDirectory(dataDir);
-  const { walDirectory } = layoutOf(dataDir, options.walDir);
+  const layout = layoutOf(dataDir, options.walDir);
+  const { walDirectory } = layout;
   if (!(await disk.exists(dirname(path))) || !(await hasOwnData(path, disk))) {
     throw new MigrationRefusedError(`${dataDir} contains no data of kvorum`);
   }
+  // An earlier result that was used does not prevent another attempt: its etcd may have had the wrong version.
+  await reclaimReturned(layout, dependencies);
   await checkOutput(outputDir, disk);
+  const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
+  const etcdPosition = await readDatabasePosition(disk, etcdDatabase);
   await completeInstallation(options.dataDir, walDirectory, dependencies);
   const backend = await Backend.open({ path }, { disk, clock, logger: logger.child('storage') });
   try {
-    const log = await readRest(walDirectory, backend, disk);
+    const log = await readOwnLog(walDirectory, backend, disk);
     const { memberId } = decodeMetadata(log.metadata);
     const state = await stateToWrite(await backend.freeze(), log, options.targetVersion);
     const database = await DatabaseSnapshot.of(state);
@@ -81,7 +89,9 @@ export async function returnToEtcd(
         memberId,
         removed.map(([id]) => BigInt(`0x${id}`)),
       );
+      await retireEtcdDatabase(layout, etcdPosition, dependencies);
       await build(outputDir, database, log, dependencies);
+      await markReturned(layout, outputDir, dependencies);
       return { memberId, clusterVersion: await clusterVersionOf(state) };
     } finally {
       await database.close();
@@ -109,20 +119,6 @@ async function completeInstallation(
   const staging = new StagingDirectory(member, disk);
   const options = { walDirectory, backendPath: backendDirectory(dataDir) };
   await recoverStagedBackend(options, { staging, snapshotter, disk, clock, logger });
-}
-
-/** Reads the WAL, without the entries that the backend contains. */
-async function readRest(walDirectory: string, backend: Backend, disk: Disk): Promise<LogContent> {
-  const { consistentIndex } = backend;
-  const log = await readOwnLog(walDirectory, backend, disk);
-  if ('beginsAfter' in log) {
-    throw new MigrationRefusedError(
-      `the WAL ${walDirectory} begins after entry ${log.beginsAfter}, but kvorum's data ends at entry ${consistentIndex}: ` +
-        'etcd has run here since, and its data is complete',
-    );
-  }
-  const entries = log.entries.filter(({ index }) => index > consistentIndex);
-  return { ...log, entries };
 }
 
 async function stateToWrite(

@@ -10,9 +10,9 @@ import { BackendLockedError, moveIntoPlace, removeReplaced } from '../../storage
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { freeBytesIn } from '../../storage/free-bytes.js';
-import { startingSnapshot, WalError, walExists } from '../../storage/wal/index.js';
+import { WalError } from '../../storage/wal/index.js';
 import { convertSource } from './convert-source.js';
-import { notEnoughSpace } from './errors.js';
+import { MigrationRefusedError, notEnoughSpace } from './errors.js';
 import { readDatabaseFacts } from './etcd-database.js';
 import { MembershipDamageError } from './etcd-membership.js';
 import {
@@ -22,6 +22,7 @@ import {
   type Source,
   type SourceDependencies,
 } from './source.js';
+import { refuseV2Keys } from './v2-keys.js';
 
 /** The prefix of backends that are being written, in `member/`. */
 const PART_PREFIX = 'from-etcd-';
@@ -49,9 +50,8 @@ export type TakeOverStep = 'data checked' | 'backend written' | 'backend in plac
  * 2. The database is converted to a new backend next to the final location, and made durable.
  * 3. A rename moves it to its final location. After a crash before that, the directory is as etcd left it.
  *
- * etcd's files are only read and remain unchanged. So etcd can start here again and read this member's
- * changes from the WAL, as long as the WAL reaches back to etcd's database. If etcd has run again and
- * truncated the WAL after this member's last entry ({@link isBehindLog}), its database is converted again.
+ * etcd's files are only read, so etcd can start here until `retire.ts` has done the last step. If it has run
+ * again, its database is converted again.
  *
  * Throws DataDirectoryError with a solution; nothing has changed then.
  */
@@ -65,13 +65,15 @@ export async function takeOverEtcdData(
   await removeParts(dirname(backendPath), dependencies);
   try {
     const source = await findSource(options, dependencies);
+    if (isFirst) await refuseV2Keys(options, dependencies);
     if (source === undefined) return;
     await install(source, isFirst, options, { ...dependencies, logger });
-    logger.info('converted the data of etcd, whose own files are unchanged', {
+    logger.info('converted the data of etcd', {
       path: source.path,
       'applied-index': source.facts.index,
     });
   } catch (error) {
+    if (error instanceof MigrationRefusedError) throw new DataDirectoryError(error.message);
     if (!isDataError(error)) throw error;
     if (isFirst) throw refusalOf(etcdDatabase, error);
     // A leader's snapshot may still have to be installed, so continue.
@@ -152,19 +154,6 @@ async function refuseIfUsed(
 export async function hasOwnData(backendPath: string, disk: Disk): Promise<boolean> {
   const names = await disk.readDirectory(dirname(backendPath));
   return names.some((name) => name.startsWith(basename(backendPath)));
-}
-
-/**
- * Whether the WAL no longer continues from a member's backend, which ends at `ownIndex`, because etcd has
- * truncated it.
- */
-export async function isBehindLog(
-  ownIndex: number,
-  walDirectory: string,
-  disk: Disk,
-): Promise<boolean> {
-  if (!(await walExists(disk, walDirectory))) return false;
-  return (await startingSnapshot(disk, walDirectory, ownIndex)).index > ownIndex;
 }
 
 /** Removes the remains of interrupted conversions. Throws BackendLockedError if one is in progress. */

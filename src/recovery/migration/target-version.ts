@@ -4,11 +4,7 @@ import {
   minorText,
   storageVersionFor,
 } from '../../server/state/cluster-version.js';
-import {
-  MIN_CLUSTER_VERSION,
-  NEWEST_RELEASE,
-  OLDEST_RELEASE,
-} from '../../server/state/releases.js';
+import { isDecided, NEWEST_RELEASE, OLDEST_RELEASE } from '../../server/state/releases.js';
 import {
   Bucket,
   type BucketName,
@@ -42,8 +38,7 @@ export function parseTargetVersion(text: string, clusterVersion: string | undefi
     const range = `${minorText(OLDEST_RELEASE)} to ${minorText(NEWEST_RELEASE)}`;
     throw new MigrationRefusedError(`version ${text} is not one of ${range}`);
   }
-  const isDecided = clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
-  const current = isDecided ? parseVersion(clusterVersion) : undefined;
+  const current = isDecided(clusterVersion) ? parseVersion(clusterVersion) : undefined;
   if (current !== undefined && compareMinor(target, current) > 0) {
     throw new MigrationRefusedError(
       `the cluster is at version ${minorText(current)}, and will upgrade to ${minorText(target)} automatically when all ` +

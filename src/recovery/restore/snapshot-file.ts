@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { knob } from '../../base/knob.js';
-import { DATABASE, memberLayoutOf } from '../../base/layout.js';
+import { DATABASE, memberLayoutOf, RETIRED_DATABASE } from '../../base/layout.js';
 import { shellLine } from '../../base/shell-line.js';
 import { RestoreError } from '../../server/errors.js';
 import { isMarker } from '../../server/member-marker.js';
@@ -118,7 +118,8 @@ export async function memberBehind(
 }
 
 async function refuseStandIn(path: string, disk: Pick<Disk, 'open' | 'exists'>): Promise<void> {
-  const directory = await memberBehind(path, disk);
+  const isRetired = basename(path) === RETIRED_DATABASE;
+  const directory = await memberBehind(isRetired ? join(dirname(path), DATABASE) : path, disk);
   const advice =
     directory === undefined
       ? `With the member's data directory as DIR, run: ${salvageCommand('DIR')}`

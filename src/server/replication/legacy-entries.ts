@@ -25,7 +25,9 @@ export type KindWithLegacyForm =
  * Converts a request to etcd's old v2 store to a current request. Undefined if it has no effect any more:
  * only requests about the cluster itself are still supported.
  */
-export function translateLegacyRequest(legacy: LegacyRequest): InternalRequest | undefined {
+export function translateLegacyRequest(
+  legacy: Pick<LegacyRequest, 'method' | 'path' | 'value' | 'idPrefix' | 'idSuffix'>,
+): InternalRequest | undefined {
   const { method, path, value, idPrefix, idSuffix } = legacy;
   if (method !== 'PUT') return undefined;
   if (path === VERSION_PATH) {

@@ -2,7 +2,6 @@ import type { MvccStore } from '../../mvcc/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import { ROOM_STEP_BYTES } from '../../storage/free-bytes.js';
 import type { Wal } from '../../storage/wal/index.js';
-import type { EtcdRollback } from '../etcd-rollback.js';
 import type { MemberSnapshots } from '../member-snapshots.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { DiskRoom } from './disk-room.js';
@@ -17,7 +16,6 @@ export interface FreeingDependencies {
   readonly driver: RaftDriver;
   readonly wal: Pick<Wal, 'sizeBytes' | 'segmentSizeBytes' | 'limitSegments' | 'indexToShrinkTo'>;
   readonly snapshots: Pick<MemberSnapshots, 'shrinkLog' | 'forgetEntry'>;
-  readonly etcdRollback: Pick<EtcdRollback, 'isOpen'>;
   readonly store: Pick<MvccStore, 'isFreeing' | 'freeSpace'>;
   readonly backend: Backend;
 }
@@ -41,14 +39,13 @@ export function freeing(maxWals: number, dependencies: FreeingDependencies): () 
 
 /** Returns whether the WAL is shrinking, or will when a slower member has caught up. */
 function freeWal(dependencies: FreeingDependencies): boolean {
-  const { room, wal, others, snapshots, etcdRollback, driver, backend } = dependencies;
+  const { room, wal, others, snapshots, driver, backend } = dependencies;
   const leastBytes = Math.min(ROOM_STEP_BYTES, wal.segmentSizeBytes);
   const segmentBytes = Math.max(leastBytes, room.walAllowanceBytes / WAL_STEPS);
   wal.limitSegments(segmentBytes);
   const allowedBytes = Math.max(room.walAllowanceBytes, 2 * segmentBytes);
   const isUrgent = room.measuredFor('optional') <= 0;
-  // The way back to etcd needs all of the WAL, and is given up last.
-  if (wal.sizeBytes <= allowedBytes || (etcdRollback.isOpen && !isUrgent)) return false;
+  if (wal.sizeBytes <= allowedBytes) return false;
   others.ask();
   const wanted = room.measuredFor('rescue') > 0 ? wal.indexToShrinkTo(allowedBytes) : 0;
   // Members with equal disks have no room for a snapshot, so they wait for each other. One with room waits for nobody.

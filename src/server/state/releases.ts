@@ -9,6 +9,10 @@ const release = (minor: number): SemanticVersion => ({ major: 3, minor });
  */
 export const MIN_CLUSTER_VERSION = '3.0.0';
 
+/** Whether all members of a cluster have reported their versions. */
+export const isDecided = (clusterVersion: string | undefined): clusterVersion is string =>
+  clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
+
 /** The etcd releases whose data and clusters this member supports. */
 export const OLDEST_RELEASE = release(4);
 export const NEWEST_RELEASE = release(8);
@@ -37,6 +41,8 @@ const KNOWN_SINCE = {
   maxLearners: release(6),
   /** The storage format has a version, the same as the cluster. */
   storageVersion: release(6),
+  /** There are no keys of the v2 API: a member refuses to start on them. */
+  onlyV3Keys: release(6),
   /** Unusual encodings of requests are read like usual ones. */
   unusualEncodings: release(7),
   /** Every member checks the ranges of a transaction, not only the one that has the client. */
@@ -59,7 +65,7 @@ export function supports(
   version: string | undefined,
   what: keyof typeof KNOWN_SINCE,
 ): boolean | undefined {
-  if (version === undefined || version === MIN_CLUSTER_VERSION) return undefined;
+  if (!isDecided(version)) return undefined;
   if (version !== lastAsked.version) lastAsked = { version, parsed: parseVersion(version) };
   const { parsed } = lastAsked;
   return parsed === undefined ? undefined : compareMinor(parsed, KNOWN_SINCE[what]) >= 0;

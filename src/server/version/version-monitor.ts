@@ -3,11 +3,10 @@ import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
 import { withoutPatch } from '../../base/version.js';
 import type { Cluster, Member } from '../../membership/index.js';
-import type { EtcdRollback } from '../etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { DowngradeState } from '../state/downgrade-state.js';
-import { reportedVersion } from '../state/releases.js';
+import { isDecided, reportedVersion } from '../state/releases.js';
 import { decideClusterVersion, isDowngradeDone } from './version-decision.js';
 
 /** How often the leader asks the members for their versions. */
@@ -32,7 +31,7 @@ export interface VersionMonitorDependencies {
   readonly downgrade: Pick<DowngradeState, 'info'>;
   readonly queries: VersionSource;
   readonly requests: Pick<OwnRequests, 'setClusterVersion' | 'setDowngrade'>;
-  readonly etcdRollback: Pick<EtcdRollback, 'pinsClusterVersion'>;
+  readonly mayReturnToEtcd: boolean;
 }
 
 /**
@@ -89,10 +88,10 @@ export class VersionMonitor {
   }
 
   async #update(): Promise<void> {
-    const { driver, cluster, downgrade, requests, etcdRollback } = this.#dependencies;
+    const { driver, cluster, downgrade, requests, mayReturnToEtcd } = this.#dependencies;
     if (!driver.isLeader) return;
-    // An older etcd could no longer be started on this data.
-    if (etcdRollback.pinsClusterVersion(cluster.version) && !downgrade.info.enabled) return;
+    // A cluster can go down only by one version, so a higher one would end the way back to an older etcd.
+    if (mayReturnToEtcd && isDecided(cluster.version) && !downgrade.info.enabled) return;
     if (this.#isSettled) return;
     const serverVersions = await this.#serverVersions();
     // Much may have changed while waiting for the members' responses.

@@ -1,4 +1,4 @@
-/** Reads the members from etcd's old "v2 store". Before 3.5, only that contains all of them. */
+/** Reads etcd's old "v2 store": the keys of its clients, and the members, of which before 3.5 only it has all. */
 import type { V2Member } from './v2store.js';
 
 /**
@@ -22,6 +22,32 @@ export function decodeV2Members(data: Uint8Array): V2Member[] {
       clientUrls: textsOf(field(own, 'clientURLs')),
     };
   });
+}
+
+/** A key of a v2 client, or a directory of such keys. */
+export interface V2Node {
+  /** Undefined for a directory. */
+  readonly value: string | undefined;
+  /** 0 or less: never. */
+  readonly expiresUnixMs: number;
+}
+
+/** The nodes of clients in a snapshot's data, by their paths in the store, which begin with `/1/`. Throws SyntaxError. */
+export function decodeV2Nodes(data: Uint8Array): Map<string, V2Node> {
+  const nodes = new Map<string, V2Node>();
+  if (data.length === 0) return nodes;
+  const store: unknown = JSON.parse(Buffer.from(data).toString('utf8'));
+  const left = [['Root', 'Children', '1'].reduce(field, store)];
+  for (const parent of left) {
+    for (const node of Object.values(field(parent, 'Children') ?? {})) {
+      nodes.set(String(field(node, 'Path')), {
+        value: field(node, 'Children') ? undefined : String(field(node, 'Value')),
+        expiresUnixMs: Date.parse(String(field(node, 'ExpireTime'))),
+      });
+      left.push(node);
+    }
+  }
+  return nodes;
 }
 
 /** The parsed JSON of a file in the store. */

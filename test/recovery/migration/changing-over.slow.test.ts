@@ -1,6 +1,6 @@
 /**
- * An etcd at work is killed, this member starts on its data directory and is killed as well, and etcd goes on, in place
- * or on a directory that was written for it: everything is there each time. KVORUM_ETCD_ORACLE names another etcd than
+ * An etcd at work is killed, this member starts on its data directory and is killed as well, and etcd goes on
+ * on a directory that was written for it: everything is there each time. KVORUM_ETCD_ORACLE names another etcd than
  * Debian's; KVORUM_TEST_LONG=1 does it many times.
  */
 import assert from 'node:assert/strict';
@@ -45,7 +45,7 @@ function randomLoad(dice: Dice): typeof USUAL_LOAD {
   return { calls, largePerMille: Math.round((1000 * large) / calls) };
 }
 
-/** A data directory that etcd and this member share in turns. */
+/** The data that etcd and this member have in turns. */
 class SharedDirectory {
   readonly #test: TestContext;
   readonly #directory: string;
@@ -103,11 +103,10 @@ for (const { name, program, skip } of etcdReleases()) {
           await writeAgain(own, 10);
           const heldLater = await holdingsAfter(own);
 
-          if (isLong && dice.chance(30)) await directory.part();
+          await directory.part();
           etcd = await directory.startEtcd();
           assert.deepEqual(await holdingsOf(etcd.clientAddress), heldLater, `kill ${kill}`);
         }
-        // It truncates the WAL behind this member's backend.
         await writeAgain(etcd, 2 * SNAPSHOT_COUNT);
         const heldLast = await holdingsAfter(etcd);
         assert.deepEqual(await holdingsAfter(await directory.startOwn()), heldLast);

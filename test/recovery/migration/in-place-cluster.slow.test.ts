@@ -1,6 +1,6 @@
 /**
  * A cluster of three etcds becomes one of this member's kind and one of etcds again: one after the other is stopped, and
- * the other program starts on its directory. Clients notice nothing but restarts: a member that ends sends them elsewhere,
+ * the other program starts on its data. Clients notice nothing but restarts: a member that ends sends them elsewhere,
  * and what a follower has just passed on to an etcd that leads and ends is answered after seven seconds only, as always.
  */
 import assert from 'node:assert/strict';
@@ -194,13 +194,21 @@ async function goDown(client: EtcdClient, target: string): Promise<void> {
   while (!(await isAt(target)));
 }
 
+async function convert(dataDir: string): Promise<string> {
+  const outputDir = `${dataDir}-for-etcd`;
+  const options = { dataDir, walDir: '', outputDir, targetVersion: undefined };
+  await returnToEtcd(options, { disk: nodeDisk, clock: systemClock, logger: silentLogger });
+  return outputDir;
+}
+
 for (const { name, program, skip } of etcdReleases()) {
   describe(`three members of ${name}`, { skip }, () => {
     it('change in place, there and back, under clients that write', async (test) => {
       if (program === undefined) return;
-      const cluster = await WrittenCluster.start(test, program);
+      // The cluster keeps its version, however often the WAL is truncated.
+      const cluster = await WrittenCluster.start(test, program, '--snapshot-count=100');
       await cluster.change(serverUnderTest());
-      await cluster.change(program);
+      await cluster.change(program, convert);
       await cluster.check();
     });
 
@@ -218,12 +226,7 @@ for (const { name, program, skip } of etcdReleases()) {
       const cluster = await WrittenCluster.start(test, serverUnderTest(), '--snapshot-count=100');
       const [client] = cluster.clients;
       if (client !== undefined) await goDown(client, version);
-      await cluster.change(program, async (dataDir) => {
-        const outputDir = `${dataDir}-for-etcd`;
-        const options = { dataDir, walDir: '', outputDir, targetVersion: undefined };
-        await returnToEtcd(options, { disk: nodeDisk, clock: systemClock, logger: silentLogger });
-        return outputDir;
-      });
+      await cluster.change(program, convert);
       await cluster.check();
     });
   });

@@ -1,6 +1,6 @@
-/** An etcd and this member run in turns on one directory, and each finds what the other has answered. */
+/** An etcd and this member run in turns on one member's data, and each finds what the other has answered. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { type Member, type MemberOptions, startMember } from '../../support/memb
 import { freePorts } from '../../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
 import { UNLESS_FULL } from '../../support/size.js';
-import { clientOf, holdingsAfter, holdingsOf } from './support.js';
+import { clientOf, copyData, holdingsAfter, holdingsOf, migrateInPlace } from './support.js';
 
 const etcd = oracleServer();
 const skip = etcd === undefined && missingProgramNotice('etcd');
@@ -31,6 +31,7 @@ describe('etcd and this member in turns', { skip }, () => {
     const flags = ['--snapshot-count=10', '--max-wals=1', '--max-request-bytes=3000000'];
     await put(test, await startEtcd(test, { dataDirectory }), 'first', 'of etcd');
     await put(test, await startMember(test, { dataDirectory }), 'second', 'of kvorum');
+    leaveAsBefore(dataDirectory);
 
     const busy = await startEtcd(test, { dataDirectory, flags });
     await fillSegment(test, busy);
@@ -53,8 +54,38 @@ describe('etcd and this member in turns', { skip }, () => {
       'timeline',
       'wal',
     ]);
+    await migrateInPlace(dataDirectory);
     assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), heldLater);
     assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), heldLater);
+  });
+
+  it('a directory in which etcd’s database has stayed at its place opens whole', async (test) => {
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    await put(test, await startEtcd(test, { dataDirectory }), 'first', 'of etcd');
+    const own = await startMember(test, { dataDirectory });
+    await clientOf(test, own.clientAddress).put('second', 'of kvorum');
+    const held = await holdingsOf(own.clientAddress);
+    await own.stop();
+    leaveAsBefore(dataDirectory);
+    assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), held);
+    await assert.rejects(startEtcd(test, { dataDirectory }), /invalid database/);
+  });
+
+  it('etcd’s history counts if it has gone on from a copy that was put back over the directory', async (test) => {
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    const copy = join(temporaryDirectory(test), 'copy');
+    await put(test, await startEtcd(test, { dataDirectory }), 'first', 'of etcd');
+    copyData(dataDirectory, copy);
+    const own = await startMember(test, { dataDirectory });
+    await clientOf(test, own.clientAddress).put('given up', 'of kvorum');
+    await own.stop();
+    cpSync(copy, dataDirectory, { recursive: true });
+    const back = await startEtcd(test, { dataDirectory });
+    for (let count = 0; count < 20; count++)
+      await clientOf(test, back.clientAddress).put('later', 'of etcd');
+    const held = await holdingsOf(back.clientAddress);
+    await back.stop();
+    assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), held);
   });
 
   it('a flag to force that etcd has run with does not count as newly set', async (test) => {
@@ -63,6 +94,7 @@ describe('etcd and this member in turns', { skip }, () => {
     const place = { dataDirectory, clientPort, peerPort };
     await put(test, await startEtcd(test, place), 'first', 'of etcd');
     await put(test, await startMember(test, place), 'second', 'of kvorum');
+    leaveAsBefore(dataDirectory);
     const forced = { ...place, flags: ['--force-new-cluster'] };
     const grown = await startEtcd(test, forced);
     const otherUrl = `http://127.0.0.1:${otherPort}`;
@@ -74,12 +106,12 @@ describe('etcd and this member in turns', { skip }, () => {
     await startEtcd(test, { name: 'other', peerPort: otherPort, flags });
     await put(test, grown, 'third', 'of both');
 
+    await assert.rejects(startMember(test, forced), /remove --force-new-cluster/);
     assert.notEqual(
       (await readTimelineFile({ disk: nodeDisk, layout: layoutOf(dataDirectory) }))
         ?.ranWithoutForce,
       true,
     );
-    await assert.rejects(startMember(test, forced), /remove --force-new-cluster/);
     assert.match(readFileSync(layoutOf(dataDirectory).forceRefusedMark, 'utf8'), /overtaken/);
   });
 
@@ -93,6 +125,7 @@ describe('etcd and this member in turns', { skip }, () => {
     });
     await put(test, first, 'first', 'of etcd');
     await put(test, await startMember(test, { dataDirectory }), 'second', 'of kvorum');
+    leaveAsBefore(dataDirectory);
     const last = await startEtcd(test, { dataDirectory });
     const client = clientOf(test, last.clientAddress);
     // That its last entry is committed etcd tells its log only with the next one.
@@ -105,6 +138,7 @@ describe('etcd and this member in turns', { skip }, () => {
     const held = await holdingsAfter(forced);
     assert.deepEqual([held.revision, held.members.length], [revision, 1]);
     // Both go on from there.
+    await migrateInPlace(dataDirectory);
     const back = await startEtcd(test, { dataDirectory });
     assert.deepEqual(await holdingsAfter(back), held);
   });
@@ -115,6 +149,7 @@ describe('etcd and this member in turns', { skip }, () => {
     await clientOf(test, first.clientAddress).put('first', 'of etcd');
     await first.kill();
     const held = await holdingsAfter(await startMember(test, { dataDirectory }));
+    await migrateInPlace(dataDirectory);
     assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), held);
   });
 
@@ -131,6 +166,7 @@ describe('etcd and this member in turns', { skip }, () => {
     await users.call(Auth.methods.authEnable, {});
     await own.kill();
 
+    await migrateInPlace(dataDirectory);
     const back = await startEtcd(test, { dataDirectory });
     const client = clientOf(test, back.clientAddress);
     const logsIn = (name: string, password: string): Promise<boolean> =>
@@ -148,6 +184,12 @@ describe('etcd and this member in turns', { skip }, () => {
     );
   });
 });
+
+/** Up to 0.6.0, etcd's database stayed at its place until the WAL was truncated. */
+function leaveAsBefore(dataDirectory: string): void {
+  const path = join(layoutOf(dataDirectory).snapDirectory, 'db');
+  renameSync(`${path}.etcd`, path);
+}
 
 function startEtcd(test: TestContext, options: MemberOptions): Promise<Member> {
   return startMember(test, { ...options, ...(etcd && { program: etcd }) });

@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { cpuSecondsOf } from '../../../bench/processes.js';
+import { isMarker } from '../../../src/server/member-marker.js';
+import { nodeDisk } from '../../../src/storage/disk.js';
 import { ownProgram } from '../../cli/member.js';
 import { type Cleanup, CleanupList } from '../../support/cleanup.js';
 import { RunningCommand } from '../../support/command.js';
@@ -70,8 +72,9 @@ describe(`a killed conversion (again with KVORUM_TEST_SEED=${seed})`, { skip }, 
       const dataDirectory = copyOfEtcd();
       await cpuMsOfStart(dataDirectory, dice.below(wholeMs));
       if (!isConverted(dataDirectory)) early++;
-      // Whoever comes first finds what the kill has left.
-      const starts = dice.chance(50) ? [startOwn, startEtcd] : [startEtcd, startOwn];
+      // etcd comes first, unless the kill was so late that this member may have served.
+      const isRetired = await isMarker(join(dataDirectory, 'member', 'snap', 'db'), nodeDisk);
+      const starts = isRetired || dice.chance(isLong ? 50 : 0) ? [startOwn] : [startEtcd, startOwn];
       for (const start of starts) {
         assert.deepEqual(
           await holdingsAfter(await start(test, dataDirectory)),
@@ -83,26 +86,26 @@ describe(`a killed conversion (again with KVORUM_TEST_SEED=${seed})`, { skip }, 
   });
 
   it(`on the way back leaves everything to kvorum, and the next ends, ${KILLS} times`, async (test) => {
-    const dataDirectory = copyOfEtcd();
-    await (await startOwn(test, dataDirectory)).stop();
-    const output = `${dataDirectory}-for-etcd`;
-    const command = [...leading, 'migrate', `--data-dir=${dataDirectory}`, '--to=etcd'];
+    const output = `${copyOfEtcd()}-for-etcd`;
+    const takeOver = async (): Promise<string> => {
+      removeDirectory(output);
+      const dataDirectory = copyOfEtcd();
+      await (await startOwn(test, dataDirectory)).stop();
+      return dataDirectory;
+    };
+    const command = [...leading, 'migrate', `--data-dir=${await takeOver()}`, '--to=etcd'];
     const wholeMs = await cpuMsOfReturn(command, output, Number.POSITIVE_INFINITY);
-    removeDirectory(output);
     let early = 0;
     for (let kill = 1; early < KILLS; kill++) {
+      const dataDirectory = await takeOver();
       await cpuMsOfReturn(command, output, dice.below(wholeMs));
-      assert.deepEqual(
-        await holdingsAfter(await startOwn(test, dataDirectory)),
-        held,
-        `kill ${kill}`,
-      );
       if (!hasReturned(output)) {
         early++;
+        const heldByOwn = await holdingsAfter(await startOwn(test, dataDirectory));
+        assert.deepEqual(heldByOwn, held, `kill ${kill}`);
         await migrate(dataDirectory);
       }
       assert.deepEqual(await holdingsAfter(await startEtcd(test, output)), held, `kill ${kill}`);
-      removeDirectory(output);
     }
   });
 });

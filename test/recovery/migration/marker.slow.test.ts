@@ -1,22 +1,22 @@
 /** What other programs, and scripts that were written for etcd, find at `member/snap/db`. */
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, readFileSync, renameSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { checkMigration, forgetEtcd } from '../../../src/recovery/migration/index.js';
+import { checkMigration } from '../../../src/recovery/migration/index.js';
 import { isMarker } from '../../../src/server/member-marker.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { refusesLock } from '../../../src/storage/file-locks.js';
+import { listSegments } from '../../../src/storage/wal/index.js';
 import { etcdutl } from '../../backup/saved.js';
 import { closeMember, openMember } from '../../server/snapshots/support.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directories.js';
-import { EtcdClient } from '../../support/etcd-client.js';
 import { startMember } from '../../support/member.js';
 import { oracleServer } from '../../support/programs.js';
-import { until } from '../../support/wait.js';
-import { unpackRecorded } from './support.js';
+import { filesOf, unpackRecorded } from './support.js';
 
 const TOOLS = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
 const databaseIn = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
@@ -53,45 +53,48 @@ test('a member has the file, and no etcd starts or restores from it', async (t) 
   assert.doesNotMatch(member.output, /database of (an )?etcd/);
 });
 
-test('the database of an etcd is refused after a take-over, but a copy is restored', async (t) => {
-  const dataDir = newPath(t);
-  unpackRecorded('3.7.1', dataDir);
-  const path = databaseIn(dataDir);
-  assert.equal((await etcdutl('snapshot', 'status', path)).exitCode, 0);
-  const salvaged = await etcdutl('snapshot', 'salvage', newPath(t), `--data-dir=${dataDir}`);
-  assert.match(salvaged.stdout, /holds all of revision \d\d+\n$/);
-  await closeMember(await openMember(dataDir));
-  const [copy, target] = [newPath(t), newPath(t)];
-  for (const refused of [
-    await etcdutl('snapshot', 'status', path),
-    await etcdutl('hashkv', path),
-  ]) {
-    assert.equal(refused.exitCode, 1);
-    assert.match(refused.stderr, /lacks what kvorum has written since/);
-  }
-  cpSync(path, copy);
-  assert.equal((await restore(copy, target)).exitCode, 0);
-  assert.ok(await isMarker(databaseIn(target), nodeDisk));
-});
-
-test('when the WAL is truncated, the marker takes the place of that database', async (t) => {
+test('once a member is open, neither that database nor a copy of the file is taken for its data', async (t) => {
   const dataDir = newPath(t);
   unpackRecorded('3.7.1', dataDir);
   const path = databaseIn(dataDir);
   const aside = `${path}.etcd`;
   const before = readFileSync(path);
-  const member = await startMember(t, { dataDirectory: dataDir, flags: ['--snapshot-count=5'] });
-  const client = new EtcdClient(member.clientAddress);
-  t.after(() => client.close());
-  for (let count = 0; count < 10; count++) await client.put('key', 'value');
-  await until(() => existsSync(aside) && existsSync(path) && /saved snapshot/.test(member.output));
-  await member.stop();
-  assert.ok(await isMarker(path, nodeDisk));
-  // As after a crash before it was set aside.
-  renameSync(aside, path);
+  assert.equal((await etcdutl('snapshot', 'status', path)).exitCode, 0);
+  const salvaged = await etcdutl('snapshot', 'salvage', newPath(t), `--data-dir=${dataDir}`);
+  assert.match(salvaged.stdout, /holds all of revision \d\d+\n$/);
   await closeMember(await openMember(dataDir));
-  assert.ok(await isMarker(path, nodeDisk));
   assert.ok(readFileSync(aside).equals(before));
-  assert.equal((await forgetEtcd({ dataDir, walDir: '' }, TOOLS)).path, aside);
-  assert.deepEqual([existsSync(aside), existsSync(path)], [false, true]);
+  const [copy, target] = [newPath(t), newPath(t)];
+  cpSync(path, copy);
+  assert.match((await restore(copy, target)).stderr, /only marks a member of kvorum/);
+  for (const refused of [await restore(aside, target), await etcdutl('hashkv', aside)]) {
+    assert.equal(refused.exitCode, 1);
+    assert.match(refused.stderr, /lacks what kvorum has written since/);
+  }
+  // The message says how to get the state before the switch on purpose.
+  cpSync(aside, copy);
+  assert.equal((await restore(copy, target)).exitCode, 0);
+  assert.ok(await isMarker(databaseIn(target), nodeDisk));
+});
+
+test('no etcd starts beside a member that has taken its data over', async (t) => {
+  const program = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
+  const first = await startMember(t, { program });
+  const { dataDirectory } = first;
+  await first.stop();
+  await startMember(t, { dataDirectory });
+  await assert.rejects(startMember(t, { program, dataDirectory }), /invalid database/);
+});
+
+test('a running etcd is found without the list of locks', async (t) => {
+  const program = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
+  const etcd = await startMember(t, { program });
+  const [segment] = await listSegments(nodeDisk, join(etcd.dataDirectory, 'member', 'wal'));
+  const path = segment?.path ?? '';
+  assert.equal(await refusesLock(path), true);
+  await etcd.stop();
+  const before = filesOf(etcd.dataDirectory);
+  assert.equal(await refusesLock(path), false);
+  assert.deepEqual(filesOf(etcd.dataDirectory), before);
+  await etcd.start();
 });

@@ -1,5 +1,6 @@
 /** What `etcdutl migrate` does with the recorded directories, without an etcd. */
 import assert from 'node:assert/strict';
+import { execSync } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -19,7 +20,7 @@ import { type Expected, filesOf, replaceIn, unpackRecorded } from './support.js'
 
 const TOOLS = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
 
-const forget = (dataDir: string) => forgetEtcd({ dataDir, walDir: '' }, TOOLS);
+const forget = (dataDir: string) => forgetEtcd(dataDir, nodeDisk);
 
 function goBack(dataDir: string, outputDir: string, targetVersion?: string) {
   return returnToEtcd({ dataDir, walDir: '', outputDir, targetVersion }, TOOLS);
@@ -151,7 +152,32 @@ describe('the way back to etcd', () => {
     assert.deepEqual(readdirSync(output), ['member']);
     assert.deepEqual(readdirSync(join(output, 'member')), ['snap', 'wal']);
     await assertHoldsAll(output, expected);
+  });
+
+  it('ends the old directory once the new one is used or moved, until the advice is followed', async (test) => {
+    for (const isMoved of [false, true]) {
+      const { dataDir, expected } = await takenOver(test);
+      const output = join(temporaryDirectory(test), 'output');
+      await goBack(dataDir, output);
+      if (isMoved) renameSync(output, `${output}-moved`);
+      else await assertHoldsAll(output, expected);
+      const reason = /has moved this member to .*output, which has been used or is out of reach/;
+      const refusal = await openMember(dataDir).then(closeMember, String);
+      assert.match(`${refusal}`, reason);
+      execSync(/run: (.*)/.exec(`${refusal}`)?.[1] ?? 'false');
+      await assertHoldsAll(dataDir, expected);
+    }
+  });
+
+  it('is withdrawn if the old directory is used first, and can be taken again', async (test) => {
+    const { dataDir, expected } = await takenOver(test);
+    const output = join(temporaryDirectory(test), 'output');
+    await goBack(dataDir, output);
     await assertHoldsAll(dataDir, expected);
+    assert.deepEqual(readdirSync(output), ['member.part', 'proxy']);
+    await assert.rejects(openMember(output), /interrupted/);
+    await goBack(dataDir, output);
+    await assertHoldsAll(output, expected);
   });
 
   it('leads to an earlier release if that is asked for', async (test) => {
@@ -194,7 +220,6 @@ describe('with the log in another directory, which --wal-dir names', () => {
     const output = join(temporaryDirectory(test), 'output');
     await assert.rejects(goBack(dataDir, output), /ends at entry 0: .* Set --wal-dir/);
     assert.ok(!existsSync(output));
-    await assert.rejects(forget(dataDir), /ends at entry 0: .* Set --wal-dir/);
     await assert.rejects(openMember(dataDir), /ends at entry 0: .* set --wal-dir/);
   });
 
@@ -209,19 +234,26 @@ describe('with the log in another directory, which --wal-dir names', () => {
 describe('the database that an etcd has left', () => {
   it('can be forgotten once it is taken over', async (test) => {
     const { dataDir, expected } = await takenOver(test);
+    const mayReturn = async (): Promise<boolean> => {
+      const data = await openMember(dataDir);
+      await closeMember(data);
+      return data.mayReturnToEtcd;
+    };
+    assert.equal(await mayReturn(), true);
     const { path } = await forget(dataDir);
-    assert.ok(await isMarker(path, nodeDisk));
+    assert.ok(!existsSync(path));
+    assert.ok(await isMarker(join(dataDir, 'member', 'snap', 'db'), nodeDisk));
+    assert.equal(await mayReturn(), false);
     await assertHoldsAll(dataDir, expected);
     await assert.rejects(forget(dataDir), /there is no database of etcd in .*snap/);
   });
 
   it('is kept while it is needed', async (test) => {
-    const { dataDir, expected } = await takenOver(test);
-    const running = await openMember(dataDir);
-    await assert.rejects(forget(dataDir), /kvorum is running here, and etcd could still start/);
-    await closeMember(running);
-    rmSync(join(dataDir, 'member', 'backend'), { recursive: true });
-    await assert.rejects(forget(dataDir), /is the only data of this member: start kvorum first/);
+    const dataDir = join(temporaryDirectory(test), 'data');
+    const expected = unpackRecorded('3.7.1', dataDir);
+    await assert.rejects(forget(dataDir), /the only data of this member: start kvorum first/);
     await assertHoldsAll(dataDir, expected);
+    rmSync(join(dataDir, 'member', 'backend'), { recursive: true });
+    await assert.rejects(forget(dataDir), /is outdated, but the only database of this member/);
   });
 });

@@ -46,8 +46,7 @@ test("two members start on a snapshot that Debian's etcdctl has restored", { ski
     }),
   );
   for (const member of members) {
-    assert.doesNotMatch(member.output, /etcd must not start any more/);
-    assert.match(member.output, /etcd can start here again/);
+    assert.match(member.output, /converted the data of etcd/);
     assert.equal(await ask(member, 'get', 'saved'), 'saved\nyes\n');
     await ask(member, 'put', 'later', 'yes');
     assert.deepEqual(

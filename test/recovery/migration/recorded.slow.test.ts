@@ -55,7 +55,7 @@ for (const release of RECORDED) {
       );
       assert.equal(holdings.members.length, expected.members.length);
 
-      // Whichever member leads, the cluster keeps its version while that etcd can start here again.
+      // Whichever member leads, the cluster keeps its version while it may return to that etcd.
       const version = `${release.split('.', 2).join('.')}.0`;
       const answer = await (await fetch(`${member.peerUrl}/version`)).text();
       assert.ok(answer.startsWith(`{"etcdserver":"${version}","etcdcluster":"${version}"`), answer);

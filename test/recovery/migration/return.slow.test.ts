@@ -1,5 +1,5 @@
 /**
- * The way back when the log no longer leads there: this member is killed at work, `etcdutl migrate --to etcd` writes a
+ * The way back: this member is killed at work, `etcdutl migrate --to etcd` writes a
  * data directory, and an etcd goes on there. KVORUM_ETCD_ORACLE names another etcd than Debian's; KVORUM_TEST_LONG=1
  * does it with many random directories.
  */
@@ -62,7 +62,7 @@ for (const { name, program, skip } of etcdReleases()) {
         const later = await killAtWork(etcd, dice, LOAD);
         const again = await holdingsAfter(await start(test, output));
         assert.ok(again.revision >= later, `${again.revision} is below ${later}`);
-        assert.deepEqual(await holdingsAfter(await start(test, dataDirectory)), held);
+        await assert.rejects(start(test, dataDirectory), /has moved this member to/);
       });
     }
   });

@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import {
@@ -159,6 +167,13 @@ export async function migrate(dataDirectory: string, ...flags: string[]): Promis
   const { exitCode, stderr } = await runCommand(etcdutl.file, args, { timeoutMs: TIMEOUT_MS });
   assert.equal(exitCode, 0, stderr);
   return `${dataDirectory}-for-etcd`;
+}
+
+/** Puts the directory for etcd in the place of this member's, as the manual does. */
+export async function migrateInPlace(dataDirectory: string): Promise<void> {
+  const written = await migrate(dataDirectory);
+  rmSync(dataDirectory, { recursive: true });
+  renameSync(written, dataDirectory);
 }
 
 /** What a member holds, which is killed then. */

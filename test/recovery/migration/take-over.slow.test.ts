@@ -4,9 +4,13 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
+import { layoutOf } from '../../../src/base/layout.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { systemRandom } from '../../../src/base/random.js';
+import { readDatabasePosition } from '../../../src/recovery/migration/etcd-database.js';
+import { retireEtcdDatabase } from '../../../src/recovery/migration/retire.js';
 import { type TakeOverStep, takeOverEtcdData } from '../../../src/recovery/migration/take-over.js';
+import { isMarker } from '../../../src/server/member-marker.js';
 import { Backend, BackendLockedError } from '../../../src/storage/backend/index.js';
 import {
   PAGE_HEADER_BYTES,
@@ -51,6 +55,12 @@ function takeOver(
     },
     { disk, clock: systemClock, logger: silentLogger, random: systemRandom, snapshotter, step },
   );
+}
+
+async function retire(dataDir: string, disk: Disk): Promise<void> {
+  const layout = layoutOf(dataDir);
+  const seen = await readDatabasePosition(disk, join(layout.snapDirectory, 'db'));
+  await retireEtcdDatabase(layout, seen, { disk, logger: silentLogger });
 }
 
 async function assertHoldsAll(dataDir: string, expected: Expected): Promise<void> {
@@ -120,15 +130,65 @@ describe('the data of an etcd', () => {
     assert.deepEqual(filesOf(dataDir), before);
   });
 
-  it('is no way back if it is not of this log', async (test) => {
+  it('does not replace the store of another log', async (test) => {
     const { database } = unpack(test);
     const dataDir = join(temporaryDirectory(test), 'own');
     await foundMember(dataDir);
-    cpSync(database, join(dataDir, 'member', 'snap', 'db'));
-    const data = await openMember(dataDir);
-    assert.equal(data.etcdRollback.etcdIndex, 0);
-    assert.equal(data.etcdRollback.pinsClusterVersion('3.4.0'), false);
-    await closeMember(data);
+    const hashOf = async (): Promise<number> => {
+      const data = await openMember(dataDir);
+      const { hash } = await data.state.store.hashByRevision(0);
+      await closeMember(data);
+      return hash;
+    };
+    const before = await hashOf();
+    const path = join(dataDir, 'member', 'snap', 'db');
+    cpSync(database, path);
+    assert.equal(await hashOf(), before);
+    assert.ok(await isMarker(path, nodeDisk));
+  });
+
+  it('is at its place until one rename puts the marker there', async (test) => {
+    const { dataDir, database, expected } = unpack(test);
+    const dir = temporaryDirectory(test);
+    const before = readFileSync(database);
+    await takeOver(dataDir, () => {});
+    const found: string[] = [];
+    const killed = async (done: Promise<void>): Promise<void> => {
+      await done;
+      cpSync(dataDir, join(dir, `${found.length}`), { recursive: true });
+      const isOfEtcd = readFileSync(database).equals(before);
+      found.push(isOfEtcd ? 'database' : `marker: ${await isMarker(database, nodeDisk)}`);
+    };
+    await retire(dataDir, {
+      ...nodeDisk,
+      link: (from, to) => killed(nodeDisk.link(from, to)),
+      rename: (from, to) => killed(nodeDisk.rename(from, to)),
+    });
+    assert.deepEqual(found, ['database', 'marker: true']);
+    for (const at of found.keys()) await assertHoldsAll(join(dir, `${at}`), expected);
+  });
+
+  it('is set aside on a file system without links', async (test) => {
+    const { dataDir, database, expected } = unpack(test);
+    const before = readFileSync(database);
+    await takeOver(dataDir, () => {});
+    await retire(dataDir, { ...nodeDisk, link: () => Promise.reject(new Error('EPERM')) });
+    await assertHoldsAll(dataDir, expected);
+    assert.ok(await isMarker(database, nodeDisk));
+    assert.ok(readFileSync(`${database}.etcd`).equals(before));
+  });
+
+  it('stays at its place if an etcd has started since the WAL was read', async (test) => {
+    const { dataDir, database } = unpack(test);
+    await takeOver(dataDir, () => {});
+    const link = (from: string, to: string): Promise<void> => {
+      commitTransaction(database);
+      return nodeDisk.link(from, to);
+    };
+    for (const change of [{ link }, { isLocked: async () => true }]) {
+      await assert.rejects(retire(dataDir, { ...nodeDisk, ...change }), /an etcd has started on/);
+      assert.ok(await readDatabasePosition(nodeDisk, database));
+    }
   });
 
   const REFUSED: { what: string; spoil: (data: Unpacked) => void; reason: RegExp }[] = [

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Cluster, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
@@ -154,11 +153,6 @@ export class Deployment {
         // Debian's etcd 3.4 lacks these flags.
         ...(tool.minor < 5 ? [] : ['--bump-revision=1000000000', '--mark-compacted']),
       );
-      if (machine.release.isEtcd && !tool.isEtcd) {
-        await tool.run('etcdutl', 'migrate', `--data-dir=${dataDirectory}`, '--to=etcd');
-        machine.moveDataAside();
-        renameSync(`${dataDirectory}-for-etcd`, dataDirectory);
-      }
     }
     await Promise.all(machines.map((each) => each.start()));
     await this.verify();

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
-import { renameSync } from 'node:fs';
+import { existsSync, renameSync } from 'node:fs';
+import { backendDirectory } from '../../../src/base/layout.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
 import { Machine, type Place } from '../../support/machine.js';
 import { PATIENCE_MS, waitUntil } from '../../support/wait.js';
-import type { Release } from './releases.js';
+import { CURRENT, type Release } from './releases.js';
 
 /** With these, a member that misses a few hundred writes needs a snapshot. */
 const SHORT_LOG = ['--snapshot-count=100', '--snapshot-catchup-entries=20'];
@@ -64,13 +65,18 @@ export class UpgradedMachine extends Machine {
     assert.equal(/restored snapshot/.test(this.output), this.hasShortLog, 'it got a snapshot');
   }
 
-  /** Starts it, but sends it no writers. */
-  launch(): Promise<void> {
-    const { release } = this;
+  /** Starts it, but sends it no writers. For an etcd, it converts the data of kvorum first. */
+  async launch(): Promise<void> {
+    const { release, dataDirectory } = this;
+    if (release.isEtcd && existsSync(backendDirectory(dataDirectory))) {
+      await CURRENT.run('etcdutl', 'migrate', `--data-dir=${dataDirectory}`, '--to=etcd');
+      this.moveDataAside();
+      renameSync(`${dataDirectory}-for-etcd`, dataDirectory);
+    }
     // Before 3.6, etcd has no flag for the entries that it keeps.
     const shortLog = release.minor < 6 ? SHORT_LOG.slice(0, 1) : SHORT_LOG;
     const flags = [...this.settings, ...(this.hasShortLog ? shortLog : [])];
-    return this.run({ program: release.server, flags });
+    await this.run({ program: release.server, flags });
   }
 
   override stop(): Promise<void> {

@@ -47,8 +47,7 @@ for (const release of options.from.flatMap((origin) => releasesOf(origin, option
   }
   add('a member sleeps through the upgrade, and catches up by the log', sleepThroughUpgrade);
   add('a member sleeps through the upgrade, and gets a snapshot', sleepThroughUpgrade, true);
-  // etcd starts in place only until kvorum has truncated the WAL.
-  add('a member is rolled back, leads, and is upgraded again', rollBack, !release.isEtcd);
+  add('a member is rolled back, leads, and is upgraded again', rollBack, true);
   add('old and new leaders are lost under writes', loseLeadersOnTheWay);
   add('killed leaders come back at once as the other version, under writes', swapLeaders);
 }
