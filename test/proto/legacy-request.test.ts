@@ -34,13 +34,23 @@ test('an entry of etcd 3.4 is also read in the later envelope', () => {
   assert.deepEqual(decodeLegacyRequest(wrapped), decodeLegacyRequest(VERSION_ENTRY));
 });
 
+const NO_OPTIONS = {
+  isDirectory: false,
+  isRecursive: false,
+  isRefresh: false,
+  needsKey: undefined,
+  previousValue: '',
+  needsIndex: false,
+  expiresUnixMs: 0,
+};
+
 test('whatever is put comes back', async () => {
   const id = { idPrefix: fc.nat(0xffff), idSuffix: fc.maxSafeNat().map((n) => n % 2 ** 48) };
   await fc.assert(
     fc.property(fc.string(), fc.string(), fc.record(id), (path, value, { idPrefix, idSuffix }) => {
       const entry = encodeLegacyPut(path, value, idPrefix, idSuffix);
       const read = { method: 'PUT', path, value, idPrefix, idSuffix };
-      assert.deepEqual(decodeLegacyRequest(entry), read);
+      assert.deepEqual(decodeLegacyRequest(entry), { ...read, ...NO_OPTIONS });
     }),
   );
 });

@@ -113,10 +113,12 @@ function refusalOf(keys: readonly string[], clientUrl: string, firstStep: string
   const named = keys.toSorted().slice(0, NAMED_KEYS).join(', ');
   const more = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : '';
   const tops = [...new Set(keys.map((key) => key.split('/')[1] ?? ''))].sort();
-  const urls = tops.map((top) => `${clientUrl}/v2/keys/${encodeURIComponent(top)}?recursive=true`);
+  const urls = tops.map((top) => `${clientUrl}/v2/keys/${encodeURIComponent(top)}`);
+  // The log hides the query of a URL, so it is an option.
+  const words = ['-G', '-d', 'recursive=true', ...urls];
   return (
     `etcd has keys of the v2 API, which kvorum would lose: ${named}${more}. ${firstStep} ` +
-    `To keep them, move their clients to the v3 API (to read them, run: ${shellLine('curl', ...urls)}). ` +
-    `After that, or to give them up, run: ${shellLine('curl', '-X', 'DELETE', ...urls)}`
+    `To keep them, move their clients to the v3 API (to read them, run: ${shellLine('curl', ...words)}). ` +
+    `After that, or to give them up, run: ${shellLine('curl', '-X', 'DELETE', ...words)}`
   );
 }

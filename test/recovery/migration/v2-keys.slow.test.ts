@@ -41,7 +41,8 @@ const check = ({ dataDirectory }: Member) =>
 
 /** Runs the two commands of a refusal, and returns what the first has printed. */
 function follow(refusal: string): string {
-  const [, read = '', remove = ''] = /run: (curl .*?)\)\. .*run: (curl .*')/.exec(refusal) ?? [];
+  const [, read = '', remove = ''] =
+    /run: (curl .*?)\)\. .*run: (curl [^"\n]*)/.exec(refusal) ?? [];
   const printed = execSync(read, { stdio: 'pipe' }).toString();
   execSync(remove, { stdio: 'pipe' });
   return printed;
