@@ -185,6 +185,8 @@ describe('the way back to etcd', () => {
     const output = join(temporaryDirectory(test), 'output');
     const { clusterVersion } = await goBack(dataDir, output, '3.5');
     assert.equal(clusterVersion, '3.5.0');
+    // The steps for kubeadm pass the tag of its image.
+    assert.equal((await goBack(dataDir, output, '3.6.4-0')).clusterVersion, '3.6.0');
     await assertHoldsAll(output, expected);
   });
 

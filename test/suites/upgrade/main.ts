@@ -47,7 +47,8 @@ for (const release of options.from.flatMap((origin) => releasesOf(origin, option
   }
   add('a member sleeps through the upgrade, and catches up by the log', sleepThroughUpgrade);
   add('a member sleeps through the upgrade, and gets a snapshot', sleepThroughUpgrade, true);
-  add('a member is rolled back, leads, and is upgraded again', rollBack, true);
+  // As the leader, etcd 3.4 keeps 5,000 entries, and so would send no snapshot.
+  add('a member is rolled back, leads, and is upgraded again', rollBack, !release.isEtcd);
   add('old and new leaders are lost under writes', loseLeadersOnTheWay);
   add('killed leaders come back at once as the other version, under writes', swapLeaders);
 }
