@@ -1,6 +1,6 @@
 import type { AuthState } from '../auth/index.js';
-import { EtcdError } from '../base/errors.js';
-import { Permission_Type as PermissionType } from '../proto/generated/authpb.js';
+import { EtcdError, isEtcdError } from '../base/errors.js';
+import { type Permission, Permission_Type as PermissionType } from '../proto/generated/authpb.js';
 import {
   Auth,
   AuthDisableRequest,
@@ -82,7 +82,9 @@ export function authMethods(
         if (kind === RequestKind.authRoleAdd) checkLength(AuthRoleAddRequest.decode(bytes).name);
         const caller = server.callers.of(context);
         const done = reserving(limits, addedBy(server.auth, kind, bytes), reply);
-        change(server, headers, kind, bytes, { caller, responder: reply.responder }, done);
+        const call = { caller, responder: reply.responder };
+        if (kind === RequestKind.authRoleGrantPermission) grant(server, headers, bytes, call, done);
+        else change(server, headers, kind, bytes, call, done);
       }),
     ),
     ...passwordMethods(server, headers, limits),
@@ -117,13 +119,18 @@ function reserving(limits: AuthLimits, added: Partial<AuthAmount>, reply: Reply)
   };
 }
 
+interface Call {
+  readonly caller: Requester;
+  readonly responder?: Responder;
+}
+
 /** Handles a method that changes something and returns only a header. */
 function change(
   server: KvorumServer,
   headers: ResponseHeaders,
   kind: RequestKind,
   body: Buffer,
-  { caller, responder }: { readonly caller: Requester; readonly responder: Responder },
+  { caller, responder }: Call,
   reply: Reply,
 ): void {
   const applied: ProposalCallback = (error, result) => {
@@ -132,6 +139,40 @@ function change(
   };
   server.propose(kind, body, caller, applied, responder);
 }
+
+/**
+ * A grant replaces the permission of its range. But when applied, it looks only at the first one with
+ * its key, as in etcd, and all members must apply alike. So if the old permission has stayed and allows
+ * more, this member revokes the range and grants it again. A failure in between leaves no permission.
+ */
+function grant(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  body: Buffer,
+  call: Call,
+  reply: Reply,
+): void {
+  const { name, perm } = AuthRoleGrantPermissionRequest.decode(body);
+  const kind = RequestKind.authRoleGrantPermission;
+  change(server, headers, kind, body, call, (error, response) => {
+    const held = server.auth.role(name)?.keyPermission ?? [];
+    if (error !== null || perm === undefined || !held.some((old) => exceeds(old, perm)))
+      return reply(error, response);
+    // Without the responder, a client that hangs up cannot end the work halfway.
+    const own = { caller: call.caller };
+    const range = AuthRoleRevokePermissionRequest.encode({ role: name, ...perm });
+    change(server, headers, RequestKind.authRoleRevokePermission, range, own, (error) => {
+      if (error !== null && !isEtcdError(error, 'PermissionNotGranted')) reply(error);
+      else change(server, headers, kind, body, own, reply);
+    });
+  });
+}
+
+const exceeds = (old: Permission, granted: Permission): boolean =>
+  old.key.equals(granted.key) &&
+  old.rangeEnd.equals(granted.rangeEnd) &&
+  old.permType !== granted.permType &&
+  granted.permType !== PermissionType.READWRITE;
 
 /** This member hashes passwords before it proposes them, so the log and other members never see one. */
 function passwordMethods(

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Permission_Type } from '../../src/proto/generated/authpb.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import type { GrpcCallOptions } from '../support/grpc.js';
 import { sized } from '../support/size.js';
@@ -43,5 +44,30 @@ test('what one member has just said of a user holds at all others', async (conte
     await assert.rejects(second.client.get(name, user), /invalid auth token/);
     await watch.waitFor('end', ({ responses }) => responses.some(({ canceled }) => canceled));
     watch.cancel();
+  }
+});
+
+test('a grant replaces the permission of its range, also beside another one with the same key', async (context) => {
+  const cluster = await Cluster.start(context, { size: 3 });
+  const key = Buffer.from('/app/');
+  const rangeEnd = Buffer.from('/app0');
+  const { READ, WRITE, READWRITE } = Permission_Type;
+  for (const [at, { client }] of cluster.members.entries()) {
+    const name = `role ${at}`;
+    const grant = (permType: Permission_Type, rangeEnd?: Buffer) =>
+      client.call(methods.roleGrantPermission, { name, perm: { permType, key, rangeEnd } });
+    await client.call(methods.roleAdd, { name });
+    await grant(WRITE);
+    await grant(READWRITE, rangeEnd);
+    for (const lowered of [READ, WRITE, READ]) {
+      await grant(lowered, rangeEnd);
+      for (const member of cluster.members) {
+        const { perm } = await member.client.call(methods.roleGet, { role: name });
+        assert.deepEqual(
+          perm.map((each) => `${each.permType} ${each.rangeEnd}`),
+          [`${WRITE} `, `${lowered} /app0`],
+        );
+      }
+    }
   }
 });

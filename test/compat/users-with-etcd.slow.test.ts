@@ -121,6 +121,24 @@ test('users and roles that are changed at an etcd are the same here, and after a
   else await own.client.get('anything');
 });
 
+test('a permission that is lowered here is lowered at an etcd too', async (context) => {
+  const mixed = await startMixed(context);
+  if (mixed === undefined) return context.skip(missingProgramNotice('etcd'));
+  const { first, own } = mixed;
+  const key = Buffer.from('a');
+  const rangeEnd = Buffer.from('b');
+  await own.client.call(Auth.methods.roleAdd, { name: 'app' });
+  for (const perm of [{ key }, { key, rangeEnd, permType: 2 }, { key, rangeEnd }] as const) {
+    await own.client.call(Auth.methods.roleGrantPermission, { name: 'app', perm });
+  }
+  const { perm } = await first.client.call(Auth.methods.roleGet, { role: 'app' });
+  assert.deepEqual(
+    perm.map(({ permType }) => permType),
+    [0, 0],
+  );
+  await assertSameRecords(first, own);
+});
+
 /** Enables authentication with the users root and `plain`, who may use some keys. */
 async function enable({ client }: Pick<ClusterMember, 'client'>, dice: Dice): Promise<void> {
   for (const name of ['root', 'plain']) {
