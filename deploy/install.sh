@@ -46,6 +46,46 @@ If it never has, run 'systemctl disable --now etcd' there, move $file aside, and
 $(journalctl --unit=etcd --lines=5 --output=cat)"
 }
 
+# Prints a file of variables in the form that systemd reads as a shell would. systemd drops a line with `export` or a
+# byte order mark, and keeps a comment as part of the value. An error does not show its line, which may have a secret.
+settings_in() {
+  case $(od -An -N2 -tx1 < "$1" | tr -d ' ') in fffe | feff) encoding=UTF-16 ;; *) encoding=UTF-8 ;; esac
+  iconv -f $encoding -t UTF-8 < "$1" > "$files/text" || fail "$1 is not text in UTF-8"
+  tr '\0' '\1' < "$files/text" | FILE=$1 LC_ALL=C awk -v q="'" '
+    function refuse(advice) {
+      print ENVIRON["FILE"] ", line " number ": " advice > "/dev/stderr"
+      exit 1
+    }
+    function convert(line,  name) {
+      number++
+      sub(/^(\357\273\277|[ \t])+/, "", line)
+      if (line == "" || sub(/^[#;]/, "#", line)) {
+        # Up to systemd 253, a backslash continues a comment.
+        sub(/\\+$/, "", line)
+        return line
+      }
+      sub(/^export[ \t]+/, "", line)
+      if (line ~ /[\001-\010\013-\037]/ || !match(line, /^[A-Za-z_][A-Za-z0-9_]*[ \t]*=/)) refuse("write NAME=value")
+      name = substr(line, 1, RLENGTH)
+      line = substr(line, RLENGTH + 1)
+      gsub(/[ \t]/, "", name)
+      if (line ~ /^[ \t]+#/) return name
+      sub(/^[ \t]+/, "", line)
+      if (match(line, "^" q "[^" q "]*" q) || match(line, /^"[^"$`\\]*"/)) {
+        if (substr(line, RLENGTH + 1) ~ /^([ \t]+(#.*)?)?$/) return name substr(line, 1, RLENGTH)
+      }
+      sub(/[ \t]+(#.*)?$/, "", line)
+      if (line ~ /[^ -~]|^~|["$`\\;&|<>()]/ || index(line, q))
+        refuse("systemd and a shell may read this value differently: write it in single quotes, on one line")
+      return name (line ~ /[ #]/ ? q line q : line)
+    }
+    {
+      sub(/\r$/, "")
+      count = split($0 "\r", lines, "\r")
+      for (at = 1; at < count; at++) print convert(lines[at])
+    }'
+}
+
 if [ "${1-}" = --on-the-machine ]; then
   host=$2
   on_the_machine
@@ -64,9 +104,10 @@ cp -- "$0" "$files/install.sh"
 cp -- "$package" "$files/kvorum.tgz"
 cp -- "$member/ca.crt" "$member/tls.crt" "$member/tls.key" "$files"
 for file in "$member/etcd.env" "$@"; do
-  cat -- "$file"
+  settings_in "$file"
   echo
 done > "$files/settings"
+rm "$files/text"
 
 # Without -o, root would give the key and the script to whoever has our user id on that machine.
 tar -C "$files" -cf - . | ssh "$host" "set -e

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'node:test';
+import test, { type TestContext } from 'node:test';
 import { parse } from 'yaml';
 import { loadConfig } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
@@ -150,4 +150,63 @@ test('install.sh says why systemd refuses the unit', async (t) => {
     { environment: { PATH: directory } },
   );
   assert.deepEqual([exitCode, stderr], [1, 'machine: Unit is masked.\n']);
+});
+
+/** What install.sh sends for a further file of this content. Its ssh only prints the settings. */
+async function sentFor(t: TestContext, content: string | Buffer) {
+  const directory = temporaryDirectory(t);
+  const write = (name: string, text: string | Buffer = ''): void =>
+    writeFileSync(join(directory, name), text, { mode: 0o755 });
+  for (const name of ['kvorum.tgz', 'ca.crt', 'tls.crt', 'tls.key']) write(name);
+  write('etcd.env', 'ETCD_NAME=a');
+  write('more.env', content);
+  write('ssh', '#!/bin/sh\nexec tar -xOf - ./settings\n');
+  const { exitCode, stdout, stderr } = await runCommand(
+    join(repositoryRoot, 'deploy', 'install.sh'),
+    ['root@machine', join(directory, 'kvorum.tgz'), directory, join(directory, 'more.env')],
+    { environment: { PATH: `${directory}:${process.env.PATH}` } },
+  );
+  return { exitCode, stderr, lines: stdout.split('\n').filter((line) => /^[^#]/.test(line)) };
+}
+
+test('install.sh sends lines that systemd reads as they were meant', async (t) => {
+  const plain = 'A=s3://b/etcd\nB=x/y+z=\n';
+  const wide = () => Buffer.from(`\ufeff${plain.replaceAll('\n', '\r\n')}`, 'utf16le');
+  for (const content of [
+    plain.trimEnd(),
+    `\ufeff${plain}`,
+    plain.replaceAll('\n', '\r\n'),
+    plain.replaceAll('\n', '\r'),
+    wide(),
+    wide().swap16(),
+    'export A=s3://b/etcd\n\texport  B = x/y+z= \n',
+    "# C:\\\nA=s3://b/etcd # it's nightly\n; old\nB=x/y+z=\t#\n",
+  ]) {
+    const { lines, stderr } = await sentFor(t, content);
+    assert.deepEqual(lines, ['ETCD_NAME=a', 'A=s3://b/etcd', 'B=x/y+z='], stderr);
+  }
+  const { lines } = await sentFor(t, `A="x # y" # z\nB='$ü\\' # z\nC=--a --b\nD=x#y\nE= # none\n`);
+  assert.deepEqual(lines.slice(1), ['A="x # y"', "B='$ü\\'", "C='--a --b'", "D='x#y'", 'E=']);
+});
+
+test('install.sh sends nothing if a line has no certain meaning, and does not show the line', async (t) => {
+  for (const line of [
+    'A=$secret',
+    'A="$secret"',
+    'A="secret',
+    "A='secret'x",
+    'A=secret\\\n  more',
+    'A=secret;',
+    'A=“secret”',
+    'A: secret',
+    'set A=secret',
+    'A=\0secret',
+    Buffer.from("A='secr\xe9t'", 'latin1'),
+  ]) {
+    const content = Buffer.concat([Buffer.from('B=1\r\n'), Buffer.from(line)]);
+    const { exitCode, stderr, lines } = await sentFor(t, content);
+    assert.deepEqual([exitCode, lines], [1, []], String(line));
+    assert.match(stderr, /more\.env(?:, line 2:| is not text)/);
+    assert.doesNotMatch(stderr, /secr/);
+  }
 });
