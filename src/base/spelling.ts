@@ -7,12 +7,16 @@ const MIN_PART_LENGTH = 4;
 const plain = (word: string): string => word.toLowerCase().replace(/[-_]/g, '');
 
 /** The name of which `word` is a misspelling; undefined if none is close. */
-export function misspelledName(word: string, names: readonly string[]): string | undefined {
+export function misspelledName(
+  word: string,
+  names: readonly string[],
+  maxSlips = 2,
+): string | undefined {
   if (word.length > MAX_WORD_LENGTH) return undefined;
   const given = plain(word);
   let found: string | undefined;
   // No typo is allowed in two letters, one in up to seven, and two in more.
-  let limit = given.length <= 2 ? 0 : given.length <= 7 ? 1 : 2;
+  let limit = Math.min(maxSlips, given.length <= 2 ? 0 : given.length <= 7 ? 1 : 2);
   for (const name of names) {
     const slips = distance(given, plain(name));
     if (slips > limit) continue;

@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs';
 import { errorText } from '../base/errors.js';
 import { MAX_CLUSTER_SIZE } from '../base/numbered-members.js';
-import { type Environment, FLAG_NAMES, loadConfig } from '../config/index.js';
+import { type Environment, FLAG_NAMES, loadConfig, systemDependencies } from '../config/index.js';
 import { writeOutput } from '../daemon/standard-output.js';
 import { resize } from '../embed/resize.js';
 import type { Command } from './framework/command.js';
@@ -50,7 +50,9 @@ export async function runResize(
   const size = Number(word);
   try {
     const isSize = /^[1-9]$/.test(word) && size <= MAX_CLUSTER_SIZE;
-    const request = isSize ? await loadConfig(flags, environment) : undefined;
+    // These are the settings of a member that runs, although its data is elsewhere.
+    const running = { ...systemDependencies, hasLog: () => true };
+    const request = isSize ? await loadConfig(flags, environment, running) : undefined;
     if (request?.action !== 'start') {
       writeSync(2, USAGE);
       return 2;

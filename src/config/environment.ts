@@ -3,9 +3,9 @@ import type { LogFields } from '../base/logger.js';
 import { mayBeSecret } from '../base/secrets.js';
 import { misspelledName, sameName } from '../base/spelling.js';
 import { unquoted } from '../base/unquoted.js';
-import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
+import { adviceOf, invalidConfig, type Notice, StartError, type Unmet } from './errors.js';
 import type { FlagSet } from './flag-set.js';
-import { FLAG_NAMES } from './flags.js';
+import { FLAG_NAMES, isFlagName } from './flags.js';
 import { findLegacyFlag, LEGACY_NAMES } from './legacy-flags.js';
 import { FEATURE_OF, isUnknownToEtcd } from './own-variables.js';
 
@@ -21,6 +21,13 @@ const CONFLICT =
 const QUOTES = 'the quotes around an environment variable are part of its value';
 const QUOTES_ADVICE =
   'Unlike a shell, docker --env-file keeps quotes: write the value without them.';
+
+/**
+ * A variable's value as a shell would have read its line. systemd keeps a comment, and `docker --env-file`
+ * also quotes and blanks.
+ */
+export const meantValue = (text: string): string =>
+  unquoted(text.replace(/(?:^#|\s[#;]|#\s).*/s, ''));
 
 /** The environment variable of a flag: `data-dir` is read from ETCD_DATA_DIR. */
 export function variableName(flagName: string): string {
@@ -41,6 +48,8 @@ const NAMES = [...FLAG_NAMES, ...LEGACY_NAMES]
   .sort()
   .sort((one, other) => Number(one in FEATURE_OF) - Number(other in FEATURE_OF));
 
+const REMOVE = 'Correct the setting, or remove it.';
+
 const ignored = (variable: string, reason: string): Notice => ({
   level: 'warn',
   message: `${variable} is ignored: ${reason}`,
@@ -48,10 +57,14 @@ const ignored = (variable: string, reason: string): Notice => ({
 });
 
 /**
- * Sets flags that are not on the command line from ETCD_* variables.
+ * Sets flags that are not on the command line from ETCD_* variables, and adds to `unmet`.
  * @throws StartError exit code 1 if a value is invalid, or the flag was given another; but see own-variables.ts
  */
-export function applyEnvironment(environment: Environment, flags: FlagSet): Notice[] {
+export function applyEnvironment(
+  environment: Environment,
+  flags: FlagSet,
+  unmet: Unmet[],
+): Notice[] {
   const notices: Notice[] = [];
   const fromCommandLine = new Map(
     [...flags.texts].map(([name, text]) => [variableName(name), text]),
@@ -75,7 +88,10 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
     used.add(variable);
     const feature = FEATURE_OF[name];
     if (feature?.isInUse(flags.values) === false) {
-      notices.push(ignored(variable, `it needs ${feature.needs}`));
+      const notice = ignored(variable, `it needs ${feature.needs}`);
+      // The cluster would begin empty instead of with that state.
+      if (/^initial-restore-(?:at|cluster)/.test(name)) unmet.push({ ...notice, advice: REMOVE });
+      else notices.push(notice);
       continue;
     }
     const isQuoted = unquoted(value) !== value.trim();
@@ -84,7 +100,12 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
     } catch (error) {
       if (!(error instanceof FlagValueError)) throw error;
       if (feature === undefined && isUnknownToEtcd(name)) {
-        notices.push(ignored(variable, `invalid value ${goQuote(value)}: ${error.message}`));
+        const notice = ignored(variable, `invalid value ${goQuote(value)}: ${error.message}`);
+        // Neither a limit nor a value with a comment is likely to belong to a deployment's script.
+        const isOurs =
+          isFlagName(name) && (/^(?:max|quota)-/.test(name) || meantValue(value) !== value);
+        if (isOurs) unmet.push({ ...notice, advice: REMOVE });
+        else notices.push(notice);
         continue;
       }
       const reason = `invalid value ${goQuote(value)} for ${variable}: ${error.message}`;

@@ -9,6 +9,14 @@ export interface Notice {
   readonly fields: LogFields;
 }
 
+/** A protection that was asked for, and is ignored; see protections.ts. */
+export interface Unmet {
+  readonly message: string;
+  readonly advice: string;
+  /** The flags that may be meant. If one is in effect, nothing is missing. */
+  readonly flags?: readonly string[];
+}
+
 /** The output of a failed start: plain text, or one structured log line (always on stderr). */
 export type StartReport = { readonly text: string } | { readonly line: Notice };
 

@@ -1,10 +1,12 @@
 import { FlagValueError } from '../base/go/text.js';
 import { SIZE_EXAMPLES } from '../base/sizes.js';
-import { nearestName } from '../base/spelling.js';
-import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
+import { misspelledName, nearestName } from '../base/spelling.js';
+import { meantValue } from './environment.js';
+import { adviceOf, invalidConfig, type Notice, StartError, type Unmet } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, isFlagName } from './flags.js';
 import { findLegacyFlag } from './legacy-flags.js';
+import { asksFor, meantProtections } from './protections.js';
 import { compareText } from './urls.js';
 import { parseYaml, type YamlEntry, type YamlMapping, type YamlValue } from './yaml.js';
 
@@ -87,20 +89,27 @@ function wrongType({ value, line }: YamlEntry, target: string, advice?: string):
 }
 
 /**
- * Sets `flags` from the text of a configuration file. Null keeps the default.
+ * Sets `flags` from the text of a configuration file. Null keeps the default. Adds to `unmet`.
  * @returns a warning for everything in the file that has no effect or is doubtful
  * @throws StartError exit code 1
  */
-export async function applyFile(text: string, flags: FlagSet): Promise<Notice[]> {
+export async function applyFile(text: string, flags: FlagSet, unmet: Unmet[]): Promise<Notice[]> {
   const { root, unreadLine, controlLine } = await parseYaml(text);
-  const notices = applySection('', { value: root, line: 1 }, flags);
+  const notices = applySection('', { value: root, line: 1 }, flags, unmet);
   if (root === null) notices.push(warning('the configuration file has no settings', {}));
   if (controlLine !== undefined) {
     notices.push(warning('the configuration file has a control character', { line: controlLine }));
   }
   if (unreadLine !== undefined) {
     const message = 'only the first document of the configuration file is read';
-    notices.push(warning(message, { line: unreadLine, advice: 'Remove the --- above this line.' }));
+    const advice = `Remove the --- above line ${unreadLine}.`;
+    notices.push(warning(message, { line: unreadLine, advice }));
+    for (const line of text.split(/\r\n?|\n/).slice(unreadLine - 1)) {
+      const [, key = '', value = ''] = /^\s*([\w-]+):(.*)/.exec(line) ?? [];
+      const meant = meantProtections(key, meantValue(value));
+      if (meant.length > 0)
+        unmet.push({ message: `${key} is ignored: ${message}`, advice, flags: meant });
+    }
   }
   return notices;
 }
@@ -115,7 +124,7 @@ const pathOf = (section: string, name: string): string =>
   section === '' ? name : `${section}.${name}`;
 
 /** `section` is '' for the top level. */
-function applySection(section: string, entry: YamlEntry, flags: FlagSet): Notice[] {
+function applySection(section: string, entry: YamlEntry, flags: FlagSet, unmet: Unmet[]): Notice[] {
   if (entry.value === null) return [];
   if (!(entry.value instanceof Map)) {
     const target = section === '' ? 'value of type embed.configYAML' : `struct field ${section}`;
@@ -127,9 +136,12 @@ function applySection(section: string, entry: YamlEntry, flags: FlagSet): Notice
     const path = pathOf(section, name);
     const flag = flagOf(section, name);
     if (flag !== undefined) applyValue(path, flag, fromBase60(flag, item, notices), flags);
-    else if (Object.hasOwn(NESTED, path)) notices.push(...applySection(path, item, flags));
+    else if (Object.hasOwn(NESTED, path)) notices.push(...applySection(path, item, flags, unmet));
     else if (section === '' && findLegacyFlag(name)) applyLegacy(name, item, flags);
-    else notices.push(unknownKey(section, key, item.line));
+    else {
+      notices.push(unknownKey(section, key, item.line));
+      unmet.push(...protectionsIn(section, name, item));
+    }
   }
   return notices.sort((one, other) => Number(one.fields.line) - Number(other.fields.line));
 }
@@ -163,12 +175,44 @@ function unknownKey(section: string, key: string, line: number): Notice {
   return warning('unknown key in the configuration file is ignored', fields);
 }
 
+/** What an unknown key, or a key below it, was meant to protect. */
+function protectionsIn(section: string, name: string, { value, line }: YamlEntry): Unmet[] {
+  if (value instanceof Map) {
+    const home = misspelledName(name, Object.keys(NESTED));
+    // One level is enough, and aliases may nest without end.
+    const inner = [...value].filter(([, item]) => !(item.value instanceof Map));
+    return inner.flatMap(([key, item]) => [
+      ...protectionsIn(home ?? '', key, item),
+      ...protectionsIn('', `${name}-${key}`, item),
+    ]);
+  }
+  const text = Array.isArray(value) ? String(value.length) : String(value ?? '');
+  const keys = NESTED[section] ?? {};
+  const own = keys[misspelledName(name, Object.keys(keys), 1) ?? ''];
+  // A section has no key for its revocation list.
+  const word = name === 'crl-file' ? `${section.split('-')[0]}-${name}` : name;
+  const flags = own === undefined ? meantProtections(word, text) : asksFor(own, text) ? [own] : [];
+  const [flag] = flags;
+  if (flag === undefined) return [];
+  const message = `${name} in line ${line} of the configuration file is not a setting there`;
+  return [
+    {
+      message,
+      advice:
+        (NOT_TOP_LEVEL.has(flag) && adviceForKey('', flag)) ||
+        `Did you mean ${flag}, at the top level?`,
+      flags,
+    },
+  ];
+}
+
 function adviceForKey(section: string, name: string): string | undefined {
   // `cert-file` at the top level has no effect, nor has `peer-cert-file` anywhere.
   for (const [home, keys] of Object.entries(NESTED)) {
     const key = Object.keys(keys).find((known) => keys[known] === name);
     if (key !== undefined) return `Did you mean ${home}.${key}?`;
   }
+  if (name.endsWith('-crl-file')) return `A file cannot set --${name}. Give it beside the file.`;
   if (NOT_TOP_LEVEL.has(name)) return `A file cannot set --${name}.`;
   if (isFlagName(name)) return `Did you mean ${name}, without indentation?`;
   const near = nearestName(name, keysOf(section));

@@ -49,7 +49,7 @@ export class FlagSet {
    * warnings for the log.
    * @throws StartError if a removed way to start was requested, unless the member has started before
    */
-  applyLegacyValues(hasData: () => boolean = () => false): Notice[] {
+  applyLegacyValues(hasData = false): Notice[] {
     const notices: Notice[] = [];
     for (const [name, value] of LEGACY_VALUES) {
       if (this.values[name] !== value) continue;
@@ -61,7 +61,7 @@ export class FlagSet {
       const legacy = findLegacyFlag(name);
       if (legacy === undefined || legacy.kind === 'ignored') continue;
       const required = legacy.kind === 'removed' ? legacy.requiredValue : undefined;
-      if (required !== undefined && text !== required && !hasData()) {
+      if (required !== undefined && text !== required && !hasData) {
         throw invalidConfig(`--${name} is no longer supported`);
       }
       if (name === 'debug' && parseGoBoolean(text) === true) this.values['log-level'] = 'debug';

@@ -340,7 +340,10 @@ const UNSAFE = {
 };
 
 const PROGRAM = {
-  'config-file': text('', 'YAML or JSON file with all settings; other flags are then ignored'),
+  'config-file': text(
+    '',
+    "YAML or JSON file with all settings; etcd's other flags are then ignored",
+  ),
   version: toggle(false, 'print the version and exit'),
 };
 

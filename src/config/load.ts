@@ -1,9 +1,8 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { accessSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { withCause } from '../base/errors.js';
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
-import { layoutOf } from '../base/layout.js';
 import { eventFields } from '../base/log-events.js';
 import { MAX_PIPE_BYTES, readPipe } from '../base/pipes.js';
 import { didYouMean, misspelledName } from '../base/spelling.js';
@@ -11,25 +10,39 @@ import { reasonOf } from '../base/system-errors.js';
 import { buildConfig } from './build.js';
 import type { Config } from './config.js';
 import { applyEnvironment, type Environment } from './environment.js';
-import { adviceOf, invalidConfig, type Notice, StartError, usageError } from './errors.js';
+import {
+  adviceOf,
+  invalidConfig,
+  type Notice,
+  StartError,
+  type Unmet,
+  usageError,
+} from './errors.js';
 import { gatesNotNeeded } from './feature-gates.js';
 import { applyFile } from './file.js';
 import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
 import { USAGE } from './help.js';
-import { foreignPasswordNotices, replacedPasswordNotices } from './root-password.js';
+import {
+  judge,
+  keyWithoutBackup,
+  type Machine,
+  settleDirectories,
+  settleLocations,
+  takeBesideFile,
+  unknownVariables,
+  walDirectoryOf,
+} from './protections.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
 import { memberVariables } from './variables.js';
 import { decodeFile } from './yaml-text.js';
 
-export interface LoadDependencies {
+export interface LoadDependencies extends Machine {
   /** @throws an error with a `code` if the file cannot be read */
   readonly readTextFile: (path: string) => Promise<string>;
   /** The machine's own address; undefined if unknown. */
   readonly detectDefaultHost: () => string | undefined;
-  /** Whether a directory has a write-ahead log; if absent, none has. */
-  readonly hasLog?: (walDir: string) => boolean;
 }
 
 /** The real file system and network. */
@@ -38,6 +51,14 @@ export const systemDependencies: LoadDependencies = {
     decodeFile((await readPipe(path, MAX_PIPE_BYTES)) ?? (await readFile(path))),
   detectDefaultHost,
   hasLog,
+  isAccessible(path, mode) {
+    try {
+      accessSync(path, mode);
+      return true;
+    } catch {
+      return false;
+    }
+  },
 };
 
 export function hasLog(walDir: string): boolean {
@@ -69,25 +90,17 @@ export async function loadConfig(
   }
   if (flags.values.version) return { action: 'version' };
   const file = flags.values['config-file'] || environment.ETCD_CONFIG_FILE || '';
-  const foreign = foreignPasswordNotices(environment);
-  if (file === '')
-    return start(
-      flags,
-      [...applyEnvironment(environment, flags), ...foreign],
-      { source: 'flags', environment },
-      dependencies,
-    );
+  const unmet = unknownVariables(environment);
+  if (file === '') {
+    const notices = applyEnvironment(environment, flags, unmet);
+    return start(flags, notices, { environment, unmet }, dependencies);
+  }
   const fromFile = new FlagSet();
-  const ignored = await applyFile(await readConfigFile(file, dependencies), fromFile);
+  const ignored = await applyFile(await readConfigFile(file, dependencies), fromFile, unmet);
   // Zero is allowed in a file, but not as a flag.
   fromFile.values['self-signed-cert-validity'] ||= 1;
-  const replaced = replacedPasswordNotices(environment, flags.values, fromFile.values);
-  return start(
-    fromFile,
-    [fileNotice(file), ...ignored, ...foreign, ...replaced],
-    { source: 'file', environment },
-    dependencies,
-  );
+  const sources = { environment, unmet, besideFile: flags };
+  return start(fromFile, [fileNotice(file), ...ignored], sources, dependencies);
 }
 
 function fileNotice(path: string): Notice {
@@ -109,26 +122,36 @@ async function readConfigFile(path: string, dependencies: LoadDependencies): Pro
   }
 }
 
+interface Sources {
+  readonly environment: Environment;
+  readonly unmet: Unmet[];
+  /** The command line, if the settings are those of a configuration file. */
+  readonly besideFile?: FlagSet;
+}
+
 function start(
   flags: FlagSet,
   gathered: readonly Notice[],
-  { source, environment }: { source: 'flags' | 'file'; environment: Environment },
+  { environment, unmet, besideFile }: Sources,
   dependencies: LoadDependencies,
 ): LaunchRequest {
   const notices = [...gathered];
   try {
     const { values, given } = flags;
-    const dataDir = values['data-dir'] || `${values.name}.etcd`;
-    const walDir = layoutOf(dataDir, values['wal-dir']).walDirectory;
-    notices.push(...flags.applyLegacyValues(() => dependencies.hasLog?.(walDir) === true));
+    unmet.push(...settleDirectories(values, environment, dependencies));
+    const member = { hasData: hasData(values, dependencies), machine: dependencies };
+    notices.push(...flags.applyLegacyValues(member.hasData));
+    if (besideFile) unmet.push(...takeBesideFile(flags, besideFile, environment, member));
+    unmet.push(...settleLocations(values, environment, member), ...keyWithoutBackup(values));
     const discovers =
       values['discovery-srv'] !== '' ||
       values['discovery-srv-name'] !== '' ||
       values['discovery-endpoints'].length > 0;
     if (discovers && !given.has('initial-cluster')) values['initial-cluster'] = '';
     const advertiseMissing =
-      source === 'flags' && given.has('listen-client-urls') && !given.has('advertise-client-urls');
+      !besideFile && given.has('listen-client-urls') && !given.has('advertise-client-urls');
     notices.push(...validate(values, advertiseMissing));
+    notices.push(...judge(unmet, values, member.hasData));
     notices.push(...deprecations(given));
     notices.push(...notNeeded(flags));
     notices.push(...applyDefaultHost(values, dependencies));
@@ -142,6 +165,15 @@ function start(
   } catch (error) {
     if (error instanceof StartError) error.notices = notices;
     throw error;
+  }
+}
+
+function hasData(values: FlagValues, { hasLog }: Machine): boolean {
+  try {
+    return hasLog?.(walDirectoryOf(values)) === true;
+  } catch {
+    // A directory that cannot be read is not known to be empty. The start reports it.
+    return true;
   }
 }
 

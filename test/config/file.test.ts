@@ -92,7 +92,7 @@ test('whatever a file says in vain gets a warning', async () => {
     'enable-v2: true': /removed feature.*enable-v2/,
   };
   for (const [file, warning] of Object.entries(cases)) {
-    assert.match((await read(file)).warnings, warning);
+    assert.match((await read(file, true)).warnings, warning);
   }
   assert.doesNotMatch((await read('name: a\n---\n# end\n')).warnings, /configuration file/);
 });

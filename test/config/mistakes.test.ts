@@ -9,10 +9,10 @@ interface Given {
   readonly file?: string;
 }
 
-async function load({ line, variables = {}, file }: Given) {
+async function load({ line, variables = {}, file }: Given, hasData = false) {
   const argv = file === undefined ? (line?.split(' ') ?? []) : ['--config-file=etcd.yaml'];
   const machine = { readTextFile: async () => file ?? '', detectDefaultHost: () => undefined };
-  const request = await loadConfig(argv, variables, machine);
+  const request = await loadConfig(argv, variables, { ...machine, hasLog: () => hasData });
   assert.ok(request.action === 'start');
   return request;
 }
@@ -90,9 +90,11 @@ test('the refusal of a mistyped flag or word ends with the nearest right one', a
   assert.doesNotMatch(await refusal({ line: '--frobnicate' }), /Did you mean/);
 });
 
-test('a mistyped variable or key is ignored as in etcd, with advice in a warning', async () => {
+test('a member with data ignores a mistyped variable or key as etcd does, with advice in a warning', async () => {
   const advice = async (given: Given) =>
-    (await load(given)).notices.flatMap(({ fields }) => fields.advice ?? []);
+    (await load(given, true)).notices.flatMap(({ message, fields }) =>
+      /^un/.test(message) ? (fields.advice ?? []) : [],
+    );
   const variables = { ETCD_DATADIR: 'x', ETCD_NAME: '', ETCD_SERVICE_HOST: 'x' };
   assert.deepEqual(await advice({ variables }), ['Did you mean ETCD_DATA_DIR?']);
   const file = `

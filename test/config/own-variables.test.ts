@@ -21,7 +21,7 @@ async function load(variables: Environment, ...argv: string[]) {
   }
 }
 
-test('of the variables that etcd ignores, only those that switch a feature on are refused', async () => {
+test('of the variables that etcd ignores, only those that switch a feature on or protect are refused', async () => {
   const refused = new Set<string>();
   for (const variable of [...FLAG_NAMES, ...LEGACY_NAMES]
     .filter(isUnknownToEtcd)
@@ -33,10 +33,16 @@ test('of the variables that etcd ignores, only those that switch a feature on ar
       assert.ok(text.includes(variable), `${variable}: ${text}`);
     }
   }
+  const limits = FLAG_NAMES.filter((name) => isUnknownToEtcd(name) && /^max-/.test(name));
   assert.deepEqual([...refused].sort(), [
+    'ETCD_BACKUP_ENCRYPTION_KEY_FILE',
     'ETCD_DISCOVERY',
     'ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST',
     'ETCD_FORCE_NEW_CLUSTER_ONCE',
+    'ETCD_INITIAL_RESTORE_AT',
+    'ETCD_INITIAL_RESTORE_CLUSTER',
+    ...limits.map(variableName).sort(),
+    'ETCD_QUOTA_MEMORY_BYTES',
   ]);
 });
 
@@ -46,7 +52,7 @@ test('a variable that cannot be used changes nothing, and gets a warning', async
     ['ETCD_BACKUP_RETENTION', '5', '--backup-url=/b', '--backup-retention=5d'],
     ['ETCD_CLUSTER_SIZE', '3', '--name=infra1'],
     ['ETCD_INITIAL_RESTORE_OPTIONAL', 'true'],
-    ['ETCD_MAX_LEASES', 'few'],
+    ['ETCD_UI', 'dashboard'],
     ['ETCD_DEBUG', 'yes'],
   ] as const) {
     const { config, text } = await load({ [variable]: value }, ...argv);

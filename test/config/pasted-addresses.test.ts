@@ -53,10 +53,10 @@ test('a file URL with two slashes is shown with three', NO_SHARES, async () => {
 });
 
 test('a variable of the server keeps its quotes, and the log says so', async () => {
-  const { config, notices } = await startOf([], { ETCD_DATA_DIR: '"data"' });
-  assert.equal(config.dataDir, '"data"');
+  const { config, notices } = await startOf([], { ETCD_INITIAL_CLUSTER_TOKEN: '"a"' });
+  assert.equal(config.initialClusterToken, '"a"');
   const warning = notices.find(({ message }) => message.includes('quotes'));
-  assert.equal(warning?.fields?.['variable-name'], 'ETCD_DATA_DIR');
+  assert.equal(warning?.fields?.['variable-name'], 'ETCD_INITIAL_CLUSTER_TOKEN');
   await assert.rejects(startOf([], { ETCD_ELECTION_TIMEOUT: '"1000"' }), { advice: /quotes/ });
 });
 

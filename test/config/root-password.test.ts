@@ -5,9 +5,8 @@ import test from 'node:test';
 import { parsePasswordFile } from '../../src/auth/index.js';
 import { readKey } from '../../src/backup/index.js';
 import { checkEnvironment } from '../../src/cli/etcdctl/environment.js';
-import { loadConfig } from '../../src/config/index.js';
 import { temporaryDirectory } from '../support/directories.js';
-import { loadForFirstStart } from './first-start.js';
+import { loadForFirstStart, loadForRestart } from './first-start.js';
 
 const KEY = 'c0ffee00'.repeat(8);
 
@@ -23,22 +22,6 @@ test('a password file that leaves a doubt is refused without its content', () =>
     assert.throws(() => parsePasswordFile(Buffer.from(text, 'latin1')), /the password (?!.*xyz)/);
 });
 
-test('the variables of other images get a warning that names the flag, and no value', async () => {
-  for (const environment of [
-    { ETCD_ROOT_PASSWORD: 'sesame' },
-    { ETCD_ROOT_PASSWORD_FILE: 'sesame' },
-    { ETCD_INITIAL_ROOT_PASSWORD: 'sesame' },
-    { ETCD_ROOT_PASS: 'sesame' },
-    { KVORUM_ROOT_PASSWORD: 'sesame' },
-    { ALLOW_NONE_AUTHENTICATION: 'no' },
-  ]) {
-    const request = await loadForFirstStart([], environment);
-    const notices = JSON.stringify(request.action === 'start' && request.notices);
-    assert.match(notices, /--initial-root-password-file/);
-    assert.doesNotMatch(notices, /sesame/);
-  }
-});
-
 test('a bootstrap with authentication enabled cannot have its log elsewhere', async () => {
   await assert.rejects(
     loadForFirstStart(['--initial-root-password-file=/a', '--wal-dir=/b'], {}),
@@ -46,27 +29,8 @@ test('a bootstrap with authentication enabled cannot have its log elsewhere', as
   );
 });
 
-test('a configuration file does not drop the password in silence', async () => {
-  const warnings = async (text: string, argv: string[], environment: Record<string, string>) => {
-    const system = { readTextFile: async () => text, detectDefaultHost: () => undefined };
-    const request = await loadConfig(['--config-file=a.yml', ...argv], environment, system);
-    assert.ok(request.action === 'start');
-    return JSON.stringify(request.notices.filter(({ level }) => level === 'warn'));
-  };
-  const variable = { ETCD_INITIAL_ROOT_PASSWORD_FILE: '/p' };
-  assert.match(await warnings('name: a', [], variable), /PASSWORD_FILE is ignored.*in that file/);
-  assert.match(
-    await warnings('name: a', ['--initial-root-password-file=/p'], {}),
-    /file is ignored/,
-  );
-  assert.doesNotMatch(await warnings('initial-root-password-file: /p', [], variable), /is ignored/);
-  const inFile = await warnings('initial-root-password: sesame', [], {});
-  assert.match(inFile, /Did you mean initial-root-password-file/);
-  assert.doesNotMatch(inFile, /sesame/);
-});
-
 test('a secret in the wrong variable is not logged, and the right one is named', async () => {
-  const request = await loadForFirstStart([], {
+  const request = await loadForRestart([], {
     ETCD_BACKUP_ENCRYPTION_KEY: KEY,
     ETCD_DISCOVERY_PASSWORD_FILE: '/p',
     ETCD_PEER_KEY_FILE: `-----BEGIN PRIVATE KEY-----${KEY}`,
