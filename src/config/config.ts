@@ -211,4 +211,6 @@ export interface MemberVariables {
   readonly shared: Readonly<Record<string, string>>;
   /** The names of all other variables that are set: secrets, and settings that suit only this member. */
   readonly withheld: readonly string[];
+  /** What suits only this member: its addresses and directories, and other variables with an empty value. */
+  readonly own?: Readonly<Record<string, string>>;
 }

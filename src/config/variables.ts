@@ -8,18 +8,12 @@ import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues } from './flags.
 const OF_THE_START =
   /^(?:initial-(?:cluster$|cluster-state|restore|root)|discovery|new-addresses|force-new|config-file)/;
 
-/** These describe one member or its machine. */
+/** Where this member is. A new member's follow from these, so they are reported even at their defaults. */
+const PLACES = /^(?:data|wal)-dir$|^listen-|advertise-.*-urls$/;
+
+/** The other flags that describe one member. A flag that is not listed in this file is copied. */
 const OWN: ReadonlySet<FlagName> = new Set<FlagName>([
   'name',
-  'data-dir',
-  'wal-dir',
-  'listen-peer-urls',
-  'listen-client-urls',
-  'listen-client-http-urls',
-  'listen-metrics-urls',
-  'listen-ui-urls',
-  'initial-advertise-peer-urls',
-  'advertise-client-urls',
   'leader-priority',
   'learner-reads',
   'distributed-tracing-instance-id',
@@ -38,6 +32,7 @@ const MAY_HAVE_PASSWORD = /:\/\/.*[@?]/s;
 export function memberVariables(values: FlagValues, environment: Environment): MemberVariables {
   const shared: Record<string, string> = {};
   const withheld: string[] = [];
+  const own: Record<string, string> = {};
   const add = (variable: string, text: string, isShared: boolean): void => {
     // An empty value cannot be passed on, because an empty variable counts as not set.
     if (isShared && text !== '' && !MAY_HAVE_PASSWORD.test(text)) shared[variable] = text;
@@ -45,15 +40,27 @@ export function memberVariables(values: FlagValues, environment: Environment): M
   };
   for (const name of FLAG_NAMES) {
     const text = textOf(name, values[name]);
-    if (OF_THE_START.test(name) || text === textOf(name, FLAG_TABLE[name].defaultValue)) continue;
-    add(variableName(name), text, !OWN.has(name) && !isKey(name, text));
+    const variable = variableName(name);
+    const isPlace = PLACES.test(name);
+    if (isPlace && !MAY_HAVE_PASSWORD.test(text)) own[variable] = text;
+    if (text === textOf(name, FLAG_TABLE[name].defaultValue)) continue;
+    // Without a backup, the key was only for the restore.
+    const isOfStart =
+      OF_THE_START.test(name) ||
+      (name === 'backup-encryption-key-file' && values['backup-url'] === '');
+    if (isOfStart || OWN.has(name)) own[variable] = '';
+    if (!isOfStart) add(variable, text, !isPlace && !OWN.has(name) && !isKey(name, text));
   }
   if ([values['backup-url'], values['witness-url']].some((url) => /^s3:/i.test(url))) {
     for (const [variable, text] of Object.entries(environment)) {
       if (text && OF_S3.test(variable)) add(variable, text, S3_WITHOUT_SECRET.test(variable));
     }
   }
-  return Object.freeze({ shared: Object.freeze(shared), withheld: Object.freeze(withheld) });
+  return Object.freeze({
+    shared: Object.freeze(shared),
+    withheld: Object.freeze(withheld),
+    own: Object.freeze(own),
+  });
 }
 
 /** The text from which the flag gets this value. */

@@ -97,6 +97,7 @@ function observedMethods(
       name,
       variables: Object.entries(variables.shared).map(([name, value]) => ({ name, value })),
       withheld: [...variables.withheld],
+      own: Object.entries(variables.own ?? {}).map(([name, value]) => ({ name, value })),
     },
     observers: {
       count: (methods) => http.countCalls(methods),

@@ -1,6 +1,13 @@
 /** `member add` and `member replace` with `--settings-file`, against real members. */
 import assert from 'node:assert/strict';
-import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { settingsText } from '../../src/cli/certs/settings.js';
@@ -79,6 +86,8 @@ test('a joiner asks clients for a certificate only if the others do', async (t) 
     return waitUntil('a read without a certificate', async () => (await read()).exitCode === 0);
   };
   await start(own, port);
+  const plain = ['member', 'add', 'b', '--peer-urls=http://127.0.0.1:2', `--settings-file=${file}`];
+  assert.match((await ask(port, ...plain)).stderr, /http would let anybody in/);
   const urls = `--peer-urls=https://127.0.0.1:${newPort + 1}`;
   await ask(port, 'member', 'add', 'b', '--learner', urls, `--settings-file=${file}`);
   assert.equal(variablesIn(file).ETCD_CERT_FILE, certs.path('b/tls.crt'));
@@ -105,15 +114,39 @@ test('a member that does not report its settings', async (t) => {
   const file = certs.path('new/etcd.env');
   const urls = `--peer-urls=https://127.0.0.1:${(await freePortPair()) + 1}`;
   const add = ['member', 'add', 'old', '--learner', urls, `--settings-file=${file}`];
+  const before = readFileSync(file, 'utf8');
   const { stderr } = await kvorum({ clientAddress }, ...add);
+
+  await t.test('the command asks for them, and changes nothing', async () => {
+    assert.match(stderr, /--setting ETCD_LISTEN_CLIENT_URLS=VALUE[\s\S]*does not report/);
+    assert.equal(readFileSync(file, 'utf8'), before);
+    assert.doesNotMatch((await kvorum({ clientAddress }, 'member', 'list')).stdout, /unstarted/);
+  });
+
+  const given = {
+    ETCD_LISTEN_CLIENT_URLS: 'http://127.0.0.1:1,http://[::1]:1',
+    ETCD_ADVERTISE_CLIENT_URLS: 'http://127.0.0.1:1',
+    ETCD_PEER_CLIENT_CERT_AUTH: 'true',
+    ETCD_PEER_CERT_ALLOWED_CN: '',
+  };
+  const settings = Object.entries(given).map((pair) => `--setting=${pair.join('=')}`);
+  const added = await kvorum({ clientAddress }, ...add, ...settings);
+  assert.equal(added.exitCode, 0, added.stderr);
 
   await t.test('the certificate beside the file is used, also under a name that is kept', () => {
     assert.equal(variablesIn(file).ETCD_PEER_CERT_FILE, certs.path('new/tls.crt'));
   });
 
-  await t.test('the note says which settings are guessed', () => {
-    assert.match(stderr, /does not report its settings.*TLS and compaction/);
+  await t.test('the file has what was given, and no compaction of its own', () => {
+    assert.equal(variablesIn(file).ETCD_LISTEN_CLIENT_URLS, given.ETCD_LISTEN_CLIENT_URLS);
+    assert.doesNotMatch(readFileSync(file, 'utf8'), /COMPACTION|ALLOWED_CN/);
   });
+});
+
+test('the printed lines have no name that a shell would expand', async (t) => {
+  const first = await startMember(t);
+  const words = ['member', 'add', 'a$b', '--learner', '--peer-urls=http://127.0.0.1:2'];
+  assert.match((await kvorum(first, ...words)).stdout, /^ETCD_NAME='a\$b'$/m);
 });
 
 test('a replacement that was killed after the removal says how to go on', async (t) => {
@@ -141,7 +174,9 @@ test('the certificate beside a file', async (t) => {
   });
 
   await t.test('is not taken from a client', async () => {
-    assert.equal((await written('b', certs.path('root/b.env'))).ETCD_PEER_CERT_FILE, undefined);
+    const words = ['member', 'add', 'b', '--learner', '--peer-urls=https://127.0.0.1:2'];
+    const { stderr } = await kvorum(first, ...words, `--settings-file=${certs.path('root/b.env')}`);
+    assert.match(stderr, /--setting ETCD_PEER_CERT_FILE=VALUE/);
   });
 });
 
@@ -153,7 +188,7 @@ test('a file for another machine', async (t) => {
   const file = join(directory, 'b.env');
   // Not a loopback address, so it counts as another machine. But a dial stays on this one.
   const peerUrl = `http://0.0.0.0:${(await freePortPair()) + 1}`;
-  const add = (name: string, url: string, path = file) =>
+  const add = (name: string, url: string, path = file, ...more: string[]) =>
     kvorum(
       first,
       'member',
@@ -162,6 +197,7 @@ test('a file for another machine', async (t) => {
       '--learner',
       `--peer-urls=${url}`,
       `--settings-file=${path}`,
+      ...more,
     );
   const memberCount = async (): Promise<number> =>
     (await kvorum(first, 'member', 'list')).stdout.trim().split('\n').length;
@@ -179,6 +215,20 @@ test('a file for another machine', async (t) => {
     ];
     for (const [error, name, url, path] of refusals) {
       assert.match((await add(name, url, path)).stderr, error);
+    }
+    assert.deepEqual([await memberCount(), existsSync(file)], [1, false]);
+  });
+
+  await t.test('nor does a setting that is mistyped, or that the member would refuse', async () => {
+    const words = ['member', 'add', 'b', `--peer-urls=${peerUrl}`, `--settings-file=${file}`];
+    for (const [setting, error] of Object.entries({
+      'ETCD_WALDIR=/w': /Did you mean ETCD_WAL_DIR/,
+      'ETCD_NAME=c': /cannot set ETCD_NAME/,
+      'wal-dir=/w': /takes a variable/,
+      'ETCD_MAX_WALS=x': /would not start: invalid value/,
+      "ETCD_WAL_DIR=/it's $5": /read ETCD_WAL_DIR differently/,
+    })) {
+      assert.match((await kvorum(first, ...words, `--setting=${setting}`)).stderr, error);
     }
     assert.deepEqual([await memberCount(), existsSync(file)], [1, false]);
   });
@@ -201,10 +251,11 @@ test('a file for another machine', async (t) => {
     for (const [, name = '', value = ''] of printed) {
       assert.deepEqual(variables[name]?.split(',').sort(), value.split(',').sort());
     }
-    assert.equal(variables.ETCD_DATA_DIR, '/var/lib/etcd/default');
+    assert.equal(variables.ETCD_DATA_DIR, first.dataDirectory);
+    assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.match(variables.ETCD_LISTEN_CLIENT_URLS ?? '', /^http:\/\/127\.0\.0\.1:\d+$/);
-    assert.match(stderr, /^Not copied.*ETCD_LEADER_PRIORITY/m);
-    assert.ok(stderr.includes(`The new machine also needs ${directory}\n`));
+    assert.match(stderr, /^Left out.*ETCD_LEADER_PRIORITY/m);
+    assert.ok(stderr.includes(`The new machine also needs ${first.dataDirectory}, ${directory}\n`));
   });
 
   await t.test('a member that is added already still gets its file', async () => {
@@ -215,7 +266,13 @@ test('a file for another machine', async (t) => {
   });
 
   await t.test('a member that has not started is listed by its id', async () => {
-    await add('c', `http://0.0.0.0:${(await freePortPair()) + 1}`, `${file}.3`);
+    // It shares the machine of b.
+    await add(
+      'c',
+      `http://0.0.0.0:${(await freePortPair()) + 1}`,
+      `${file}.3`,
+      '--setting=ETCD_DATA_DIR=/c',
+    );
     const names = variablesIn(`${file}.3`)
       .ETCD_INITIAL_CLUSTER?.replace(/=[^,]*/g, '')
       .split(',');

@@ -175,13 +175,13 @@ export function planSettings(directory: string, initial: readonly Place[]): Sett
       : pathsInPlace(name, join(directory, name), join(directory, '..'));
     const urls = { peerUrls: [peerUrlOf(place)], clientUrl: clientUrlOf(place) };
     const text = settingsText({
-      ...ownVariables({ name, ...urls, cluster, state: 'new' }, paths.dataDirectory),
+      ...ownVariables({ name, ...urls, cluster }, paths.dataDirectory),
       ...tlsVariables('ETCD_', paths.tlsDirectory),
       ...tlsVariables('ETCD_PEER_', paths.tlsDirectory),
       ...FIRST_SETTINGS,
     });
     const isSame = old?.lines.join('\n') === text;
-    if (!isSame) plan.writes.push({ path, text, isKey: false });
+    if (!isSame || old?.isOpen) plan.writes.push({ path, text, isKey: false, isPrivate: true });
     plan.outcomes.push(`${old === undefined ? 'Created' : isSame ? 'Kept' : 'Rewrote'} ${path}`);
   }
   return plan;

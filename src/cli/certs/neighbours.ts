@@ -110,7 +110,7 @@ export function warningsOfCreation(
     foreign.length > 0 &&
       `there is another CA than ${isNew ? 'the new ' : ''}${certFile}: see ${listOf(foreign)}. Whoever trusts only that one refuses these certificates. To sign with it, give a --dir that has it as ca.crt and ca.key`,
     servers.length > 0 &&
-      `this CA has servers already: ${listOf(servers)}. To join their cluster, run \`member add\` with --settings-file before the start below, and remove ETCD_PEER_CERT_ALLOWED_CN from that file`,
+      `this CA has servers already: ${listOf(servers)}. To join their cluster, run \`member add\` with --settings-file before the start below`,
   ].filter((warning) => warning !== false);
 }
 

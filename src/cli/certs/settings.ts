@@ -1,12 +1,13 @@
 /**
- * A member's complete settings, in a file of variables like Debian's `/etc/default/etcd`. systemd
- * and a shell both read it. A `--config-file` would not do: it switches off all variables, and with
- * them every line that an operator adds in an emergency.
+ * A member's complete settings, in a file of variables like Debian's `/etc/default/etcd`. systemd,
+ * a shell and `node --env-file` all read it. A `--config-file` would not do: it switches off most
+ * variables, and with them the lines that an operator adds in an emergency.
  */
 import { createHash } from 'node:crypto';
 import { lstatSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve, sep } from 'node:path';
+import { quotedValue } from '../../base/shell-line.js';
 import { MEMBER_COMMON_NAME } from './holders.js';
 
 export type Variables = Readonly<Record<string, string>>;
@@ -21,13 +22,12 @@ export const FIRST_SETTINGS: Variables = {
   ETCD_AUTO_COMPACTION_RETENTION: '24h',
 };
 
-export interface Identity {
+interface Identity {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrl: string;
   /** The items of `--initial-cluster`, including this member's. */
   readonly cluster: readonly string[];
-  readonly state: 'new' | 'existing';
 }
 
 /** Where a member has its files. */
@@ -55,7 +55,7 @@ export const pathsInPlace = (name: string, home: string, base: string): Paths =>
 });
 
 export function ownVariables(identity: Identity, dataDirectory: string): Variables {
-  const { name, peerUrls, clientUrl, cluster, state } = identity;
+  const { name, peerUrls, clientUrl, cluster } = identity;
   const forClients = listenUrlOf(clientUrl);
   const { hostname } = new URL(forClients);
   // Commands on the member's own machine connect through loopback.
@@ -69,7 +69,7 @@ export function ownVariables(identity: Identity, dataDirectory: string): Variabl
     ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrls.join(),
     ETCD_ADVERTISE_CLIENT_URLS: clientUrl,
     ETCD_INITIAL_CLUSTER: cluster.join(),
-    ETCD_INITIAL_CLUSTER_STATE: state,
+    ETCD_INITIAL_CLUSTER_STATE: 'new',
   };
 }
 
@@ -91,17 +91,23 @@ export const tlsVariables = (prefix: string, directory: string): Variables => ({
 });
 
 /** Quotes the value only where needed, because `docker --env-file` keeps quotes as part of the value. */
-const lineOf = (variable: string, value: string): string =>
-  /^[\w@%+=:,./[\]-]*$/.test(value)
-    ? `${variable}=${value}`
-    : `${variable}="${value.replace(/["\\$`]/g, '\\$&')}"`;
+function lineOf(variable: string, value: string): string {
+  const text = /^[\w@%+=:,./[\]-]*$/.test(value) ? value : quotedValue(value);
+  if (text !== undefined) return `${variable}=${text}`;
+  throw new Error(
+    `a shell, systemd and Node.js would read ${variable} differently: it has a control character, or ' together with one of " $ \` \\`,
+  );
+}
 
 const headingOf = (body: string): string => {
   const checksum = createHash('sha256').update(body).digest('hex').slice(0, 8);
   return `# Written by kvorum, which does not overwrite it after an edit (checksum ${checksum}).\n`;
 };
 
-/** `notes` become comments at the end. */
+/**
+ * `notes` become comments at the end.
+ * @throws Error for a value that not all readers would read alike
+ */
 export function settingsText(variables: Variables, notes: readonly string[] = []): string {
   const lines = Object.entries(variables).map(([variable, value]) => lineOf(variable, value));
   const body = [...lines, ...notes.map((note) => `# ${note}`), ''].join('\n');
@@ -113,15 +119,18 @@ export interface OldSettings {
   readonly lines: readonly string[];
   /** Also true for a file that kvorum did not write. */
   readonly isEdited: boolean;
+  /** Whether others than its owner may read it. */
+  readonly isOpen: boolean;
 }
 
 /** @throws the system's error if the file cannot be read */
 export function readSettings(path: string): OldSettings | undefined {
   const entry = lstatSync(path, { throwIfNoEntry: false });
   if (entry === undefined) return undefined;
-  if (!entry.isFile()) return { lines: [], isEdited: true };
+  if (!entry.isFile()) return { lines: [], isEdited: true, isOpen: false };
   const text = readFileSync(path, 'utf8');
   if (text === '') return undefined;
   const body = text.slice(text.indexOf('\n') + 1);
-  return { lines: text.split(/\r?\n/), isEdited: text !== headingOf(body) + body };
+  const isOpen = (entry.mode & 0o077) !== 0;
+  return { lines: text.split(/\r?\n/), isEdited: text !== headingOf(body) + body, isOpen };
 }

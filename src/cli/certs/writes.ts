@@ -11,6 +11,8 @@ export interface FileWrite {
   readonly path: string;
   readonly text: string;
   readonly isKey: boolean;
+  /** Only for its owner, like a key. Settings may get secrets. */
+  readonly isPrivate?: boolean;
 }
 
 const TEMPORARY_NAME = /^\.kvorum-[\da-f]{16}\.tmp$/;
@@ -54,7 +56,7 @@ const failureOf =
     throw new Error(`cannot write ${path}: ${reason}`, { cause });
   };
 
-async function write({ path, text, isKey }: FileWrite): Promise<void> {
+async function write({ path, text, isKey, isPrivate }: FileWrite): Promise<void> {
   const directory = dirname(path);
   for (const each of directoriesDownTo(directory)) await nodeDisk.makeDirectory(each);
   // Temporary files of a killed run may contain a key.
@@ -63,7 +65,7 @@ async function write({ path, text, isKey }: FileWrite): Promise<void> {
   }
   const temporary = join(directory, `.kvorum-${randomBytes(8).toString('hex')}.tmp`);
   try {
-    await writeNew(temporary, text, isKey ? 0o600 : 0o644);
+    await writeNew(temporary, text, isKey || isPrivate ? 0o600 : 0o644);
     await (isKey ? placeKey : rename)(temporary, path);
   } finally {
     await rm(temporary, { force: true });

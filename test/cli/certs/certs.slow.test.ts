@@ -117,16 +117,22 @@ async function runsAsPrinted(t: TestContext, server: string): Promise<void> {
     runCommand('sh', inShell(`${login}\n${line}`), { environment: ENVIRONMENT });
   await start(first);
 
+  const newPort = await peerPort();
   const [add = '', second = ''] = printedCommands(
-    await certs.run(`create m2=127.0.0.1:${await peerPort()}`),
+    await certs.run(`create m2=127.0.0.1:${newPort}`),
   );
-  const added = await attempt(add);
+  let added = await attempt(add);
+  if (server !== 'kvorum') {
+    assert.match(added.stderr, /does not report/);
+    const answers = [...added.stderr.matchAll(/--setting (\w+)=VALUE/g)].map(([, name = '']) => {
+      if (name.endsWith('URLS')) return `--setting ${name}=https://127.0.0.1:${newPort - 1}`;
+      return `--setting ${name}=${name.endsWith('AUTH') ? 'true' : 'kvorum-member'}`;
+    });
+    added = await attempt(`${add} ${answers.join(' ')}`);
+  }
   assert.equal(added.exitCode, 0, added.stderr);
   await certs.run('renew --ca');
-  assert.match(
-    added.stderr,
-    server === 'kvorum' ? /with the settings of m1\n$/ : /does not report/,
-  );
+  assert.match(added.stderr, server === 'kvorum' ? /with the settings of m1\n$/ : /^Wrote /);
   await start(second);
 
   const put = await send(certs, 'web', `https://127.0.0.1:${port - 1}/v3/kv/put`, '{"key":"YQ=="}');

@@ -63,7 +63,7 @@ test(
         '644 ca.crt',
         '600 ca.key',
         '644 m1/ca.crt',
-        '644 m1/etcd.env',
+        '600 m1/etcd.env',
         '644 m1/tls.crt',
         '600 m1/tls.key',
         '644 root/ca.crt',

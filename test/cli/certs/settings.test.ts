@@ -1,9 +1,10 @@
 /** The file of a member's settings, as `certs create` writes it, and what a member reports for one that joins. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'node:test';
+import { parseEnv } from 'node:util';
 import { filesOf } from '../../../src/cli/certs/files.js';
 import { settingsText } from '../../../src/cli/certs/settings.js';
 import { variableName } from '../../../src/config/environment.js';
@@ -102,13 +103,38 @@ test('once a member has joined, no line writes the settings of a new cluster', a
   assert.deepEqual(certs.contents(), before);
 });
 
-test('a shell reads every value as it is', needsPosix('a shell'), (t) => {
+test('a shell and Node.js read every value as it is', needsPosix('a shell'), (t) => {
   const file = join(temporaryDirectory(t), 'etcd.env');
-  for (const value of ['a b', `it's "$(x)" \`y\` \\`, 'https://[::1]:1', '*', '~/a', '#', 'ü;&']) {
-    writeFileSync(file, settingsText({ ETCD_NAME: value }));
+  for (const value of [
+    ' a b ',
+    "it's",
+    '"$(x)" `y` \\n\\',
+    'https://[::1]:1',
+    '*',
+    '~/a',
+    '#',
+    'ü;&',
+  ]) {
+    const text = settingsText({ ETCD_NAME: value }, ["it's ETCD_NAME=b"]);
+    assert.deepEqual({ ...parseEnv(text) }, { ETCD_NAME: value });
+    writeFileSync(file, text);
     const read = execFileSync('sh', ['-c', '. "$0"; printf %s "$ETCD_NAME"', file]);
     assert.equal(String(read), value);
   }
+});
+
+test('a value that its readers would not read alike is refused before anything is written', async (t) => {
+  for (const value of [`it's $x`, 'a\nETCD_UI=true', 'a\uffff'])
+    assert.throws(() => settingsText({ ETCD_NAME: value }), /read ETCD_NAME differently/);
+  await new Certs(t, "it's $5/certs").refuses('create m1=127.0.0.1', /ETCD_DATA_DIR differently/);
+});
+
+test('a file that others could read is closed when it is kept', needsPosix('modes'), async (t) => {
+  const certs = new Certs(t);
+  await certs.run(THREE);
+  chmodSync(certs.path('m1/etcd.env'), 0o644);
+  await certs.run(THREE);
+  assert.equal(statSync(certs.path('m1/etcd.env')).mode & 0o777, 0o600);
 });
 
 test('a member reports what it was given, in any form, so that another gets the same', async (t) => {
@@ -146,7 +172,7 @@ test('a member reports what it was given, in any form, so that another gets the 
   }
 });
 
-test('it reports no secret, nothing of its own, and nothing that acts at a start', async () => {
+test('it shares no secret, nothing of its own, and nothing that acts at a start', async () => {
   const { variables } = await configOf({
     ETCD_BACKUP_URL: 's3://bucket/etcd',
     ETCD_WAL_DIR: '/wal',
@@ -160,7 +186,10 @@ test('it reports no secret, nothing of its own, and nothing that acts at a start
     https_proxy: 'user:secret@proxy',
     DATABASE_PASSWORD: 'secret',
   });
-  assert.deepEqual(variables, {
+  const { own, ...rest } = variables ?? {};
+  assert.deepEqual([own?.ETCD_WAL_DIR, own?.ETCD_DISCOVERY_USER], ['/wal', '']);
+  assert.doesNotMatch(JSON.stringify(own), /secret/);
+  assert.deepEqual(rest, {
     shared: { ETCD_BACKUP_URL: 's3://bucket/etcd', AWS_REGION: 'eu-west-1' },
     withheld: [
       'ETCD_WAL_DIR',
@@ -178,7 +207,9 @@ test('nor a key that was given in place of its path', async () => {
     ETCD_PEER_KEY_FILE: '-----BEGIN PRIVATE KEY-----\nsecret',
     ETCD_BACKUP_ENCRYPTION_KEY_FILE: 'a1'.repeat(32),
   };
-  assert.deepEqual((await configOf(keys)).variables, { shared: {}, withheld: Object.keys(keys) });
+  const { variables } = await configOf(keys, '--backup-url=s3://b');
+  assert.deepEqual(variables?.withheld, Object.keys(keys));
+  assert.doesNotMatch(JSON.stringify(variables), /secret|a1a1/);
 });
 
 test('a new flag whose name suggests a secret or an address must be judged in config/variables.ts', () => {

@@ -17,7 +17,7 @@ import {
   PEER_URLS,
   peerUrls,
   promoteAndReport,
-  SETTINGS_FILE,
+  SETTINGS_OPTIONS,
   writeSettings,
 } from './new-member.js';
 import { parseHex } from './put.js';
@@ -76,7 +76,7 @@ const add: Command = {
     PEER_URLS,
     booleanOption('learner', 'add it as a learner, which has no vote'),
     booleanOption('auto-promote', 'wait until the learner is in sync, then promote it'),
-    SETTINGS_FILE,
+    ...SETTINGS_OPTIONS,
   ],
   async run(session, invocation) {
     const name = newMemberName(invocation);

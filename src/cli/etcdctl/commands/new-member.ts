@@ -1,24 +1,31 @@
 import { FlagValueError, goQuote } from '../../../base/go/text.js';
+import { quotedValue } from '../../../base/shell-line.js';
 import { parseUrls } from '../../../config/urls.js';
 import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { textOption } from '../../framework/options.js';
+import { type OptionSpec, textOption } from '../../framework/options.js';
 import type { Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
+import type { Joiner } from './joiner-settings.js';
 import { promoteWhenInSync } from './learner.js';
-import type { Joiner } from './settings-file.js';
 
 export const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
 
 export const PEER_URLS = textOption('peer-urls', '', 'peer URLs of the member, comma-separated');
 
-export const SETTINGS_FILE = textOption(
-  'settings-file',
-  '',
-  "write the new member's complete settings to this file, for /etc/default/etcd",
-);
+export const SETTINGS_OPTIONS: readonly OptionSpec[] = [
+  textOption(
+    'settings-file',
+    '',
+    "write the new member's complete settings to this file, for /etc/default/etcd",
+  ),
+  {
+    ...textOption('setting', '', 'a line of that file, as NAME=VALUE; may be repeated'),
+    kind: 'list',
+  },
+];
 
 /** Writes the file of `--settings-file`, if that is given. */
 export async function writeSettings(
@@ -27,11 +34,15 @@ export async function writeSettings(
   { options }: Invocation,
   joiner: () => Promise<Joiner>,
 ): Promise<void> {
-  if (!options.isSet('settings-file')) return;
+  const list = options.text('setting');
+  if (!options.isSet('settings-file')) {
+    if (list !== '') throw badArguments('--setting needs --settings-file');
+    return;
+  }
   const path = options.text('settings-file');
   if (path === '') throw badArguments('--settings-file is empty');
   const { writeSettingsFile } = await import('./settings-file.js');
-  await writeSettingsFile(session, connection, path, await joiner());
+  await writeSettingsFile(session, connection, { path, list }, await joiner());
 }
 
 export function peerUrls(invocation: Invocation): string[] {
@@ -55,11 +66,16 @@ function startSettings(name: string, urls: string, id: bigint, members: readonly
   const pairs = members.flatMap((item) =>
     item.peerUrls.map((url) => `${item.id === id ? name : item.name}=${url}`),
   );
+  // Another member may have any name, and the new one is added by now.
+  const line = (variable: string, value: string): string =>
+    quotedValue(value) === undefined
+      ? `# ${variable} has no spelling that a shell and systemd read alike: ${goQuote(value)}`
+      : `${variable}=${quotedValue(value)}`;
   return [
     '',
-    `ETCD_NAME=${goQuote(name)}`,
-    `ETCD_INITIAL_CLUSTER=${goQuote(pairs.join(','))}`,
-    `ETCD_INITIAL_ADVERTISE_PEER_URLS=${goQuote(urls)}`,
+    line('ETCD_NAME', name),
+    line('ETCD_INITIAL_CLUSTER', pairs.join(',')),
+    line('ETCD_INITIAL_ADVERTISE_PEER_URLS', urls),
     'ETCD_INITIAL_CLUSTER_STATE="existing"',
     '',
   ].join('\n');

@@ -13,7 +13,7 @@ import {
   PEER_URLS,
   peerUrls,
   promoteAndReport,
-  SETTINGS_FILE,
+  SETTINGS_OPTIONS,
   writeSettings,
 } from './new-member.js';
 
@@ -67,7 +67,7 @@ export const replace: Command = {
   usage: 'member replace <name or memberID> --peer-urls=<urls>',
   summary: 'replaces a lost member',
   isAddition: true,
-  options: [PEER_URLS, SETTINGS_FILE],
+  options: [PEER_URLS, ...SETTINGS_OPTIONS],
   async run(session, invocation) {
     const [text, ...others] = invocation.arguments;
     if (text === undefined || others.length > 0)

@@ -1,22 +1,16 @@
 /** `--settings-file`: the complete settings of a member that joins, from those of a running one. */
-import { basename, dirname, join, resolve } from 'node:path';
+import { errorText } from '../../../base/errors.js';
 import { escapeInvisible } from '../../../base/invisible.js';
+import { didYouMean } from '../../../base/spelling.js';
 import { reasonOf } from '../../../base/system-errors.js';
+import { variableName } from '../../../config/environment.js';
+import { FLAG_NAMES, loadConfig, StartError, systemDependencies } from '../../../config/index.js';
 import type { Member } from '../../../proto/generated/etcdserverpb.js';
-import { Inspect, type SettingsResponse } from '../../../proto/generated/kvorumpb.js';
-import { isPresent } from '../../certs/present.js';
+import { Inspect } from '../../../proto/generated/kvorumpb.js';
 import {
-  FIRST_SETTINGS,
-  type Identity,
-  isLoopback,
   type OldSettings,
-  ownVariables,
-  pathsInPlace,
   readSettings,
-  SERVICE_PATHS,
-  SETTINGS_FILE,
   settingsText,
-  tlsVariables,
   type Variables,
 } from '../../certs/settings.js';
 import { writeAll } from '../../certs/writes.js';
@@ -24,50 +18,80 @@ import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Connection } from '../connection.js';
 import { isUnknownMethod } from '../inspect-queries.js';
 import type { Session } from '../session.js';
-
-export interface Joiner {
-  readonly name: string;
-  readonly urls: readonly string[];
-  /** The other members of the cluster that it joins. */
-  readonly others: readonly Member[];
-}
-
-/**
- * The variables that a server's answer may set. No others are allowed, because root will source the
- * file in a shell.
- */
-const VARIABLE = /^(?:ETCD|AWS)_[A-Z\d_]+$/;
-/** Not copied to a member on the same machine, because both would write to the same file. */
-const OUTPUTS = ['ETCD_AUDIT_LOG', 'ETCD_LOG_OUTPUTS'];
-/**
- * The variables of a separate client certificate. A certificate from `certs create` also works for
- * dialing.
- */
-const FOR_DIALING = /^ETCD_(?:PEER_)?CLIENT_(?:CERT|KEY)_FILE$/;
+import { identityOf, type Joiner, JoinerSettings, nameOf } from './joiner-settings.js';
 
 /**
  * Writes the file, and prints what else the new machine needs. Call it before changing the cluster,
- * so that no member is added without its file.
+ * so that no member is added without its file. `list` has the values of `--setting`.
  * @throws CommandError
  */
 export async function writeSettingsFile(
   session: Session,
   connection: Connection,
-  path: string,
+  { path, list }: { readonly path: string; readonly list: string },
   joiner: Joiner,
 ): Promise<void> {
   checkJoiner(joiner);
   checkFile(path, joiner.others);
+  const given = parseSettings(list, joiner);
   const source = await connection
     .unary(Inspect.methods.settings, {}, session.commandTimeoutMs)
     .catch((error: unknown) => {
       if (!isUnknownMethod(error)) throw error;
-      return { name: '', variables: [], withheld: [] };
+      return { name: '', variables: [], withheld: [], own: [] };
     });
-  const { variables, notes } = settingsOf(joiner, source, path);
-  await writeAll([{ path, text: settingsText(variables, notes), isKey: false }]);
+  const settings = new JoinerSettings(joiner, source, path, given);
+  if (Object.keys(settings.unknown).length > 0) throw question(source.name, settings);
+  const notes = settings.notes.map(escapeInvisible);
+  const text = await checkedText(settings.variables, notes);
+  await writeAll([{ path, text, isKey: false, isPrivate: true }]);
   const from = source.name === '' ? '' : `, with the settings of ${escapeInvisible(source.name)}`;
   session.terminal.writeError([`Wrote ${path}${from}`, ...notes, ''].join('\n'));
+}
+
+/** The option joins its values with commas, which a value may have too. */
+function parseSettings(list: string, joiner: Joiner): Variables {
+  const fixed = [...Object.keys(identityOf(joiner)), 'ETCD_CONFIG_FILE'];
+  const known = FLAG_NAMES.map(variableName);
+  const items = list === '' ? [] : list.split(/,(?=[A-Z\d]+_[A-Z\d_]+=)/);
+  return Object.fromEntries(
+    items.map((item) => {
+      const [, name, value = ''] = /^([A-Z\d]+_[A-Z\d_]+)=(.*)$/s.exec(item) ?? [];
+      if (name === undefined) throw refusal('--setting takes a variable, like ETCD_WAL_DIR=/wal');
+      if (fixed.includes(name)) throw refusal(`--setting cannot set ${name}`);
+      if (!known.includes(name) && !/^AWS_|_PROXY$/.test(name))
+        throw refusal(`${name} is not a setting. ${didYouMean(name, known) ?? ''}`.trim());
+      return [name, value];
+    }),
+  );
+}
+
+function question(source: string, { unknown }: JoinerSettings): CommandError {
+  const lines = Object.entries(unknown).map(
+    ([name, model]) => `  --setting ${name}=VALUE${model ? `   (${source} has ${model})` : ''}`,
+  );
+  const rest =
+    'The member that answered does not report its settings. Also give all others that the members have, such as their checks of certificates, compaction, quota and backup.';
+  const text = [
+    'nothing is changed, because these settings of the new member cannot be known. Add them, with an empty value for none:',
+    ...lines,
+    ...(source === '' ? [rest] : []),
+  ];
+  return refusal(text.map(escapeInvisible).join('\n'));
+}
+
+/** The file's text, if a new member accepts it. */
+async function checkedText(variables: Variables, notes: readonly string[]): Promise<string> {
+  try {
+    await loadConfig([], variables, { ...systemDependencies, hasLog: () => false });
+    return settingsText(variables, notes);
+  } catch (error) {
+    const advice = error instanceof StartError && error.advice ? ` ${error.advice}` : '';
+    const reason = escapeInvisible(`${errorText(error)}.${advice}`);
+    throw refusal(
+      `the new member would not start: ${reason} --setting NAME=VALUE changes a setting`,
+    );
+  }
 }
 
 const refusal = (text: string): CommandError => new CommandError(EXIT.badArguments, text);
@@ -81,6 +105,10 @@ function checkJoiner({ name, urls, others }: Joiner): void {
     throw refusal(
       'this endpoint does not list the members, so it may be a proxy: set --endpoints to a member',
     );
+  }
+  const isPlain = (url: string): boolean => url.startsWith('http:');
+  if (urls.some(isPlain) && !others.some(({ peerUrls }) => peerUrls.some(isPlain))) {
+    throw refusal('the other members have peer URLs with https, and http would let anybody in');
   }
   const names = [name, ...others.map((other) => other.name)];
   const unfit = names.find((each) => /[,=]/.test(each) || escapeInvisible(each) !== each);
@@ -116,113 +144,3 @@ function checkFile(path: string, others: readonly Member[]): void {
 const isFileOf = ({ name, peerUrls }: Member, { lines }: OldSettings): boolean =>
   lines.includes(`ETCD_NAME=${name}`) ||
   lines.includes(`ETCD_INITIAL_ADVERTISE_PEER_URLS=${peerUrls.join()}`);
-
-/** A member that has not started has no name yet. */
-const nameOf = (member: Member): string => member.name || member.id.toString(16);
-
-function settingsOf(
-  joiner: Joiner,
-  source: SettingsResponse,
-  path: string,
-): { variables: Variables; notes: string[] } {
-  const { name, urls, others } = joiner;
-  const identity = identityOf(joiner);
-  const host = hostOf(urls[0] ?? '');
-  const hasOwnMachine =
-    !isLoopback(host) && !others.some(({ peerUrls }) => peerUrls.map(hostOf).includes(host));
-  const home = dirname(resolve(path));
-  // A replacement keeps the old name, so its directory may have another. A client's has no `etcd.env`.
-  const isOwn = basename(home) === name || basename(path) === SETTINGS_FILE;
-  const hasCertificate = isOwn && isPresent(join(home, 'tls.crt'));
-  // As with `certs create`, the data goes beside the directory of the CA.
-  const inPlace =
-    hasCertificate && isPresent(join(home, '..', 'ca.crt'))
-      ? pathsInPlace(basename(home), home, join(home, '..', '..'))
-      : pathsInPlace(name, home, home);
-  const paths = hasOwnMachine ? SERVICE_PATHS : inPlace;
-  const reported = [...source.variables.map((each) => each.name), ...source.withheld];
-  const tlsOf = (prefix: string, url = ''): Variables => {
-    if (!hasCertificate || !url.startsWith('https:') || reported.includes(`${prefix}AUTO_TLS`))
-      return {};
-    // A trusted CA makes a port demand certificates, so the joiner gets one only if the source has one.
-    const caFile = `${prefix}TRUSTED_CA_FILE`;
-    const hasCa = source.name === '' || reported.includes(caFile);
-    const all = Object.entries(tlsVariables(prefix, paths.tlsDirectory));
-    return Object.fromEntries(all.filter(([variable]) => hasCa || variable !== caFile));
-  };
-  const own = {
-    ...ownVariables(identity, paths.dataDirectory),
-    ...tlsOf('ETCD_', identity.clientUrl),
-    ...tlsOf('ETCD_PEER_', urls[0]),
-  };
-  if (source.name === '') {
-    const note =
-      'The member that answered does not report its settings. Add those that the members share, such as ETCD_BACKUP_URL, and make TLS and compaction the same as theirs';
-    return { variables: { ...own, ...(hasCertificate ? FIRST_SETTINGS : {}) }, notes: [note] };
-  }
-  const isNeeded = (variable: string): boolean =>
-    !(variable in own) && !(hasCertificate && FOR_DIALING.test(variable));
-  const offered = source.variables.filter((each) => isNeeded(each.name));
-  const copied = offered.filter(
-    (each) =>
-      VARIABLE.test(each.name) &&
-      !/\p{Cc}/u.test(each.value) &&
-      (hasOwnMachine || !OUTPUTS.includes(each.name)),
-  );
-  const left = [
-    ...source.withheld.filter(isNeeded),
-    ...offered.flatMap((each) => (copied.includes(each) ? [] : each.name)),
-  ];
-  const needed = hasOwnMachine ? [...new Set(copied.flatMap(pathsIn))] : [];
-  const notes = [
-    ...(left.length === 0
-      ? []
-      : [`Not copied, so add what the new member needs: ${left.join(', ')}`]),
-    ...(needed.length === 0 ? [] : [`The new machine also needs ${needed.join(', ')}`]),
-  ];
-  const shared = Object.fromEntries(copied.map((each) => [each.name, each.value]));
-  return { variables: { ...own, ...shared }, notes: notes.map(escapeInvisible) };
-}
-
-const hostOf = (url: string): string => (URL.canParse(url) ? new URL(url).hostname : '');
-const portOf = (url: string): number => Number(/:(\d+)$/.exec(url)?.[1]);
-
-/**
- * The files and directories that a variable names, and that must exist before the member starts.
- */
-function pathsIn({ name, value }: { name: string; value: string }): string[] {
-  if (/_(?:FILE|BUNDLE)$/.test(name)) return [value];
-  return [...value.matchAll(/(?:^file:\/\/|-key=)([^,]+)/g)].map(([, path = '']) => path);
-}
-
-/**
- * The joiner's URLs and initial cluster. Its client port is that of an existing member with the
- * same peer port, or else its peer port minus one.
- */
-function identityOf({ name, urls, others }: Joiner): Identity {
-  const [peerUrl = ''] = urls;
-  const { protocol, hostname } = new URL(peerUrl);
-  const models = others.flatMap(({ peerUrls, clientUrls }) =>
-    clientUrls.flatMap((url) =>
-      /^https?:/.test(url) && URL.canParse(url) ? { peerUrls, url } : [],
-    ),
-  );
-  const twin = models.find(({ peerUrls }) => peerUrls.map(portOf).includes(portOf(peerUrl)));
-  const scheme = (twin ?? models[0])?.url.replace(/(?<=:).*/, '') ?? protocol;
-  // A cluster that serves clients only on loopback must not be opened to the network.
-  const isLocal = models.length > 0 && models.every(({ url }) => isLoopback(hostOf(url)));
-  const host = isLocal && !isLoopback(hostname) ? '127.0.0.1' : hostname;
-  const port = twin === undefined ? portOf(peerUrl) - 1 : portOf(twin.url);
-  const items = (member: string, list: readonly string[]): string[] =>
-    list.map((url) => `${member}=${url}`);
-  return {
-    name,
-    peerUrls: urls,
-    clientUrl: `${scheme}//${host}:${port}`,
-    cluster: [
-      ...others.flatMap((each) => items(nameOf(each), each.peerUrls)),
-      ...items(name, urls),
-    ].sort(),
-    state: 'existing',
-  };
-}
