@@ -8,6 +8,7 @@ import { KnownFiles } from './known-files.js';
 import { OwnLineage } from './own-lineage.js';
 import { Recorder } from './recorder.js';
 import { SegmentWriter } from './segment-writer.js';
+import { LIST_INTERVAL_MS, SingleWriter } from './single-writer.js';
 import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 import { TimelineFinder } from './timeline-finder.js';
@@ -24,10 +25,8 @@ const SEGMENT_AGE_MS = 2000;
 const RANK_DELAY_MS = 1000;
 /** A member whose clock is behind the last saved time waits this much longer, for another one. */
 const CLOCK_BEHIND_DELAY_MS = 10_000;
-/** Interval at which a single member checks whether another cluster has started a new timeline. */
-const LIST_INTERVAL_MS = 30_000;
-/** The same for members that have nothing to write. */
-const IDLE_LIST_INTERVAL_MS = 10_000;
+/** The first member may take this long for a missing full backup, before another one steps in. */
+const FULL_BACKUP_DELAY_MS = 30_000;
 /** If a full backup is missing, each member waits this long for the previous one to save it. */
 const FULL_BACKUP_RANK_DELAY_MS = 900_000;
 /** Pause between attempts while the storage is unavailable. */
@@ -58,6 +57,7 @@ export interface BackupDependencies {
 interface Jobs {
   readonly recorder: Recorder;
   readonly ownLineage: OwnLineage;
+  readonly writer: SingleWriter;
   readonly finder: TimelineFinder;
   readonly segments: SegmentWriter;
   readonly fullBackups: FullBackupWriter;
@@ -105,11 +105,13 @@ export class Backup {
       clock: this.#scope,
     };
     const segments = new SegmentWriter(shared);
+    const writer = new SingleWriter(shared);
     this.#jobs = {
       recorder,
       ownLineage,
       segments,
-      finder: new TimelineFinder({ ...shared, segments }),
+      writer,
+      finder: new TimelineFinder({ ...shared, segments, writer }),
       fullBackups: new FullBackupWriter(options, shared),
       checker: new ChainChecker(shared),
     };
@@ -173,11 +175,7 @@ export class Backup {
 
   /** Why a restore would give other data than this cluster's; undefined if it would not. */
   get conflict(): string | undefined {
-    if (this.#jobs.finder.displacedSinceMs === undefined) return this.#jobs.ownLineage.warning;
-    return (
-      `timeline ${this.#known.timeline} of another cluster with the same id is newer than this one's, ` +
-      'until the next write here: stop one of the two, or give each a URL of its own'
-    );
+    return this.#jobs.ownLineage.warning ?? this.#jobs.writer.conflict;
   }
 
   /** How often this member has found damage. */
@@ -233,18 +231,17 @@ export class Backup {
     const { source, clock } = this.#dependencies;
     const { recorder, finder, segments, fullBackups, checker } = this.#jobs;
     const sinceListingMs = clock.nowMs() - finder.listedMs;
-    const isIdle = recorder.applyTimes.oldestMs === undefined;
-    const isListingDue = sinceListingMs >= (isIdle ? IDLE_LIST_INTERVAL_MS : LIST_INTERVAL_MS);
+    const isListingDue = sinceListingMs >= LIST_INTERVAL_MS;
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
-    const isSettled = segments.isInNewestTimeline;
+    const isSettled = segments.isInNewestTimeline && !this.#known.lacksKey;
     if (isSettled) {
       const mustStepIn =
-        this.#noFullBackupMs > LIST_INTERVAL_MS + FULL_BACKUP_RANK_DELAY_MS * source.rank;
+        this.#noFullBackupMs > FULL_BACKUP_DELAY_MS + FULL_BACKUP_RANK_DELAY_MS * source.rank;
       if (segments.isWriter || mustStepIn) fullBackups.saveIfDue();
       // In an idle cluster, nobody may have written since the start.
       checker.checkIfDue(segments.isWriter || source.rank === 0);
       if (recorder.unsavedMs < patienceMs && !isListingDue) return;
-    } else if (finder.displacedSinceMs !== undefined && isIdle && !isListingDue) return;
+    }
     // List the storage, because others may have written. That goes for the first member too: its
     // machine may have been paused.
     if (!isSettled || !source.isAlone || isListingDue) {

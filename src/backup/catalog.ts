@@ -13,6 +13,7 @@ import {
 } from './lineage.js';
 import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
+import { parseMarkName, type WriterMark } from './writer-marks.js';
 
 /** Names that are examined in one turn of the event loop; this takes less than a millisecond. */
 const NAMES_PER_TURN = knob('catalog.NAMES_PER_TURN', 500, [2]);
@@ -25,6 +26,7 @@ export interface Timeline {
   readonly name: string;
   /** Undefined if kvorum 0.1.0 began this timeline. */
   readonly lineage?: Lineage | undefined;
+  readonly marks?: readonly WriterMark[] | undefined;
   /** Ascending by index. */
   readonly fullBackups: readonly BackupFile[];
   /** Ascending by first entry; they may overlap where one member took over from another. */
@@ -103,10 +105,16 @@ export async function readCatalog(
     Timeline & { fullBackups: BackupFile[]; segments: SegmentList }
   >();
   const lineages = new Map<string, Lineage>();
-  const parse = (name: string) => parseFileName(name) ?? parseLineageName(name);
+  const marksOf = new Map<string, WriterMark[]>();
+  const parse = (name: string) =>
+    parseFileName(name) ?? parseLineageName(name) ?? parseMarkName(name);
   for await (const file of listParsed(storage, clock, parse, directory)) {
     const { cluster, timeline: name } = file;
     const key = `${name}/${cluster}`;
+    if ('mark' in file) {
+      marksOf.getOrInsert(key, []).push(file.mark);
+      continue;
+    }
     if ('lineage' in file) {
       lineages.set(key, decisiveLineage(lineages.get(key), file.lineage));
       continue;
@@ -126,13 +134,14 @@ export async function readCatalog(
   const clustersWithKeys = new Set<string>();
   return sorted.map(([key, timeline]) => {
     const { cluster, name, fullBackups } = timeline;
+    const marks = marksOf.get(key);
     let lineage = lineages.get(key);
-    if (fullBackups.length === 0) return { ...timeline, lineage };
+    if (fullBackups.length === 0) return { ...timeline, lineage, marks };
     if (hasKeys(timeline)) clustersWithKeys.add(cluster);
     // kvorum 0.1.0 wrote no lineage file. An empty timeline after one with keys is the only
     // sign that it is unrelated.
     else if (clustersWithKeys.has(cluster)) lineage ??= { root: name, kind: 'unrelated' };
-    return { ...timeline, lineage };
+    return { ...timeline, lineage, marks };
   });
 }
 

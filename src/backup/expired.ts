@@ -2,9 +2,15 @@ import type { Clock } from '../base/clock.js';
 import { nextTurn } from '../base/clock.js';
 import { knob } from '../base/knob.js';
 import { listFullBackups, listParsed } from './catalog.js';
-import { type BackupFile, parseFileName } from './file-names.js';
+import {
+  type BackupFile,
+  parseFileName,
+  parseQuestionName,
+  type TimelineName,
+} from './file-names.js';
 import { parseHashName } from './hash-record.js';
 import {
+  ANY_LINEAGE,
   decisiveLineage,
   EMPTY_REVISION,
   isSameLineage,
@@ -13,6 +19,7 @@ import {
   readLineage,
 } from './lineage.js';
 import type { BackupStorage } from './storage/storage.js';
+import { isUnsettled, parseMarkName, readMarks } from './writer-marks.js';
 
 /** Files that are removed together. */
 const FILES_AT_ONCE = knob('expired.FILES_AT_ONCE', 500, [2]);
@@ -27,7 +34,8 @@ export interface RetentionOptions {
  * Yields the expired files of a cluster, in groups to be removed together. Those are the files
  * before the last full backup that is older than the retention time. Only the lineage of the newest
  * full backup counts, so one lineage never expires another. There can be millions of files, so only
- * the full backups are kept in memory.
+ * the full backups are kept in memory. During a dispute (`disputes.ts`), only the newest timeline
+ * expires.
  *
  * The caller can stop after any group: restores need none of these files, and the next call finds
  * the rest.
@@ -48,21 +56,23 @@ export async function* expiredFiles(
     await nextTurn(clock);
   }
   const own = [...lineages.values()].at(-1);
+  const newest = fullBackups.at(-1);
+  const isInDispute = newest !== undefined && isUnsettled(await readMarks(storage, newest));
+  await nextTurn(clock);
   const isOwn = ({ timeline }: Pick<BackupFile, 'timeline'>): boolean =>
-    isSameLineage(own, lineages.get(timeline));
+    isInDispute ? timeline === newest.timeline : isSameLineage(own, lineages.get(timeline));
   const kept = lastFullBackupBefore(fullBackups.filter(isOwn), options);
   if (kept === undefined) return;
   let names: string[] = [];
   const lineageFiles: string[] = [];
-  const parse = (name: string) =>
-    parseFileName(name) ?? parseHashName(name) ?? parseLineageName(name);
-  for await (const file of listParsed(storage, clock, parse, cluster)) {
+  for await (const file of listParsed(storage, clock, parseAnyName, cluster)) {
     if (file.timeline > kept.timeline) break;
     // An empty store never expires older data. kvorum 0.1.0 did not mark the timeline of a
     // cluster that restarted empty as unrelated.
     if (file.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
-    if ('lineage' in file) {
+    if ('lineage' in file)
       lineages.set(file.timeline, decisiveLineage(lineages.get(file.timeline), file.lineage));
+    if ('lineage' in file || 'mark' in file) {
       if (file.timeline < kept.timeline && isOwn(file)) lineageFiles.push(file.name);
       continue;
     }
@@ -82,6 +92,43 @@ export async function* expiredFiles(
   // as the main lineage.
   while (lineageFiles.length > 0) yield lineageFiles.splice(0, FILES_AT_ONCE.value);
 }
+
+/**
+ * Yields the files from before encryption was turned on, except those of another lineage than `newest`.
+ * Call it when encrypted files have expired: the encrypted ones that are left cover the retention time.
+ */
+export async function* expiredPlainFiles(
+  storage: BackupStorage,
+  newest: TimelineName,
+  clock: Pick<Clock, 'setImmediate'>,
+): AsyncGenerator<readonly string[]> {
+  const { plain } = storage;
+  if (plain === undefined) return;
+  const { cluster } = newest;
+  const lineage = await readLineage(storage, newest);
+  let [names, current, isOwn] = [[] as string[], '', false];
+  for await (const { name, timeline } of listParsed(plain, clock, parseAnyName, cluster)) {
+    if (timeline !== current) {
+      const saved = await readLineage(plain, { cluster, timeline });
+      const roots = [saved.root, lineage.root];
+      isOwn =
+        isSameLineage(saved, lineage) &&
+        (roots[0] === roots[1] || roots.includes(ANY_LINEAGE.root));
+      current = timeline;
+    }
+    if (!isOwn || names.push(name) < FILES_AT_ONCE.value) continue;
+    yield names;
+    names = [];
+  }
+  if (names.length > 0) yield names;
+}
+
+const parseAnyName = (name: string) =>
+  parseFileName(name) ??
+  parseHashName(name) ??
+  parseLineageName(name) ??
+  parseMarkName(name) ??
+  parseQuestionName(name);
 
 /** A full backup, and the one before it whose time is not later. */
 interface Step {

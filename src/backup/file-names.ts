@@ -6,7 +6,9 @@
  * <cluster>/<timeline>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
  * <cluster>/<timeline>/<index>/snapshot-<index>-r<revision>-<time>-<bytes>.db
  * <cluster>/<timeline>/<index>/hash-<index>.json
+ * <cluster>/<timeline>/<index>/who-<time>-<rank>[-<rank>-by-<id>]
  * <cluster>/<timeline>/<zeros>/line-<time>-<kind>
+ * <cluster>/<timeline>/<zeros>/by-<id>[-<kind>]
  * ```
  *
  * A segment contains entries of the Raft log. A full backup contains the whole store after one of them, in
@@ -14,7 +16,7 @@
  * the same indexes and revisions then occur again with other content. Its directories keep the lists of
  * files short; each starts with a full backup. Sorted by name, a full backup comes after the segments of its
  * directory, so a listing of all files after the last segment also contains a new full backup. Restores do
- * not need hashes (`hash-record.ts`). For lineages, see `lineage.ts`.
+ * not need hashes (`hash-record.ts`). For `line-`, see `lineage.ts`; for `who-` and `by-`, `single-writer.ts`.
  */
 
 /** Smaller differences between clocks are ignored. */
@@ -56,6 +58,23 @@ const NAME =
 const TIME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z$/;
 
 export const sortable = (index: number): string => String(index).padStart(16, '0');
+
+export type TimelineName = Pick<BackupFile, 'cluster' | 'timeline'>;
+
+/** Where the files are that describe a whole timeline. */
+export const firstDirectoryOf = ({ cluster, timeline }: TimelineName): string =>
+  `${cluster}/${timeline}/${sortable(0)}`;
+
+const QUESTION = /^[0-9a-f]+\/([0-9TZ.]+)\/(\d{16})\/who-/;
+
+/** The place of a question or an answer of `single-writer.ts`; undefined if it is another file. */
+export function parseQuestionName(
+  name: string,
+): Pick<BackupFile, 'name' | 'timeline' | 'directory' | 'index'> | undefined {
+  const [, timeline, directory] = QUESTION.exec(name) ?? [];
+  if (timeline === undefined) return undefined;
+  return { name, timeline, directory: Number(directory), index: Number(directory) };
+}
 
 /** Formats a time for use in a name: `20261217T093000.123Z`. */
 export function timeName(unixMs: number): string {

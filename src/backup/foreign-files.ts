@@ -8,8 +8,8 @@ const MAX_NOTES = 100;
 /** Enough to distinguish text from an archive or a database. */
 const HEAD_BYTES = 512;
 
-/** Files of a timeline that hold no data: its lineage, hashes, and what was never completed. */
-const OF_TIMELINE = /^[0-9a-f]+\/[0-9TZ.]+\/\d{16}\/(?:line-|hash-|.*\.part$)/;
+/** Files of a timeline that hold no data: its lineage, writers, hashes, and what was never completed. */
+const OF_TIMELINE = /^[0-9a-f]+\/[0-9TZ.]+\/\d{16}\/(?:line-|by-|who-|hash-|.*\.part$)/;
 /** The records of a witness, which may share the location. */
 const OF_WITNESS = /(?:^|\/)(?:witness|probe-[0-9a-f]+)(?:\.\d{15}[^/]*)?$/;
 /** Hidden files, and the objects that stand for directories in S3. */

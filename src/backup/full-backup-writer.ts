@@ -3,7 +3,7 @@ import { errorText } from '../base/errors.js';
 import { knob } from '../base/knob.js';
 import type { Logger } from '../base/logger.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
-import { expiredFiles, type RetentionOptions } from './expired.js';
+import { expiredFiles, expiredPlainFiles, type RetentionOptions } from './expired.js';
 import { namedFile } from './file-names.js';
 import type { KnownFiles } from './known-files.js';
 import type { OwnLineage } from './own-lineage.js';
@@ -223,7 +223,7 @@ export class FullBackupWriter {
    * hours.
    */
   async #removeOld(): Promise<void> {
-    const { storage, source, clock, logger } = this.#dependencies;
+    const { storage, source, known, clock, logger } = this.#dependencies;
     let files = 0;
     if (this.#options.retentionMs > 0) {
       for await (const names of expiredFiles(storage, source.cluster, clock, this.#options)) {
@@ -233,6 +233,12 @@ export class FullBackupWriter {
         // The rest is removed after that full backup.
         if (this.#isDue()) break;
       }
+    }
+    const newest = { cluster: source.cluster, timeline: known.timeline };
+    for await (const names of files > 0 ? expiredPlainFiles(storage, newest, clock) : []) {
+      clock.signal.throwIfAborted();
+      await storage.plain?.remove(names);
+      files += names.length;
     }
     if (files > 0) logger.info('removed old parts of the backup', { files });
     this.#mustRemove = false;

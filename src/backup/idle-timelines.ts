@@ -6,7 +6,7 @@
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { WireError } from '../proto/wire.js';
 import type { Entry } from '../raft/index.js';
-import { farthest, filesOf, type Timeline } from './catalog.js';
+import { farthest, filesOf, hasKeys, type Timeline } from './catalog.js';
 import { skipDamage } from './errors.js';
 import { REVISION_STEP } from './file-names.js';
 import { identifiesTimeline } from './known-files.js';
@@ -52,6 +52,19 @@ export async function withoutIdleTimelines(
     kept.push(timeline);
   }
   return kept;
+}
+
+/**
+ * Whether clients have written anything that these timelines of one cluster hold.
+ * @throws the storage's error, also for a wrong key
+ */
+export async function hasData(
+  storage: BackupStorage,
+  timelines: readonly Timeline[],
+): Promise<boolean> {
+  if (timelines.some((each) => each.fullBackups.length > 0 && hasKeys(each))) return true;
+  for (const each of timelines) if (!(await lacksWrites(storage, each))) return true;
+  return false;
 }
 
 const endOf = (timeline: Timeline): number => farthest(filesOf(timeline))?.revision ?? 0;

@@ -8,6 +8,7 @@
  * const { full, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
+export { acceptTimeline } from './accept.js';
 export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
 export { isSingleObject } from './bucket-object.js';
 export {
@@ -26,6 +27,7 @@ export {
   type Timeline,
   timelinesOf,
 } from './catalog.js';
+export { disputeText, haveSameWriter, isDisputed } from './disputes.js';
 export {
   AdvisedError,
   BackupError,
@@ -44,7 +46,7 @@ export {
 export { findForeignFiles } from './foreign-files.js';
 export { readFullBackup } from './full-backup-file.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
-export { withoutIdleTimelines } from './idle-timelines.js';
+export { hasData, withoutIdleTimelines } from './idle-timelines.js';
 export { identifiesTimeline } from './known-files.js';
 export {
   ANY_LINEAGE,
@@ -62,7 +64,7 @@ export {
 } from './restore-plan.js';
 export { readSegment } from './segment.js';
 export type { BackupSource, Provenance, StoreHash, StoreImage } from './source.js';
-export { readKey } from './storage/encrypted.js';
+export { otherPartOf, readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';
 export { ThrottledError } from './storage/records.js';
@@ -78,3 +80,4 @@ export {
 } from './storage/source-file.js';
 export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';
+export { acceptLine, writeMark } from './writer-marks.js';

@@ -1,12 +1,19 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Entry, EntryType } from '../raft/index.js';
-import { listBackupFiles } from './catalog.js';
-import { DamageError } from './errors.js';
-import { type BackupFile, parseTimeName, timeName } from './file-names.js';
+import { listParsed } from './catalog.js';
+import { BackupError, DamageError } from './errors.js';
+import {
+  type BackupFile,
+  parseFileName,
+  parseQuestionName,
+  parseTimeName,
+  timeName,
+} from './file-names.js';
 import { EMPTY_REVISION } from './lineage.js';
 import { readSegment } from './segment.js';
 import type { BackupSource } from './source.js';
+import { ENCRYPTED_SUFFIX } from './storage/encrypted.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
@@ -16,6 +23,12 @@ import type { BackupStorage } from './storage/storage.js';
 export const COMPARED_SEGMENTS = 16;
 /** Limit of compared entries; each may have to be read from the WAL. */
 const COMPARED_ENTRIES = 100;
+/** Questions and answers that are kept from one listing. Those who ask remove their older ones. */
+const MAX_QUESTIONS = 100;
+
+export const ENCRYPTED_TEXT =
+  'the backup is encrypted, and this member has no key, so it saves nothing: ' +
+  'restart it with --backup-encryption-key-file, or with another --backup-url';
 
 /**
  * Whether an entry identifies its timeline. Two timelines can have equal empty entries, but not
@@ -74,11 +87,30 @@ export class KnownFiles {
   segmentBytes = 0;
   /** The last segment before damaged ones, whose entries must be saved again. */
   beforeDamage: BackupFile | undefined;
+  /** The names of the questions and answers (`single-writer.ts`) in the last listing. */
+  questions: readonly string[] = [];
+  /** The last listing has shown an encrypted file to a member without a key. */
+  lacksKey = false;
   /** Set until a new full backup makes the damaged file unnecessary. */
   damage: Damage | undefined;
 
   constructor(dependencies: KnownFilesDependencies) {
     this.#dependencies = dependencies;
+  }
+
+  get cluster(): string {
+    return this.#dependencies.cluster;
+  }
+
+  get openQuestions(): string[] {
+    return this.questions.filter(
+      (name) => !name.includes('-by-') && this.answererOf(name) === undefined,
+    );
+  }
+
+  /** The id of the cluster that has answered a question; undefined if none has. */
+  answererOf(question: string): string | undefined {
+    return this.questions.find((name) => name.startsWith(`${question}-`))?.split('-by-')[1];
   }
 
   get lastSegment(): BackupFile | undefined {
@@ -139,11 +171,28 @@ export class KnownFiles {
     }
   }
 
-  /** Lists the files written since the last call, and determines to which timeline they belong. */
-  async refresh(ownEntry: OwnEntry): Promise<Ownership> {
+  /**
+   * Lists the files written since the last call.
+   * @throws BackupError if one is encrypted, and this member has no key
+   */
+  async list(): Promise<void> {
     const { storage, cluster, clock } = this.#dependencies;
-    const list = listBackupFiles(storage, clock, cluster, this.#newestName);
-    for await (const file of list) this.add(file);
+    const questions: string[] = [];
+    for await (const name of listParsed(storage, clock, String, cluster, this.#newestName)) {
+      const file = parseFileName(name);
+      if (file !== undefined) this.add(file);
+      else if (name.endsWith(ENCRYPTED_SUFFIX)) {
+        this.lacksKey = true;
+        throw new BackupError(ENCRYPTED_TEXT);
+      } else if (parseQuestionName(name) && questions.push(name) > MAX_QUESTIONS) questions.shift();
+    }
+    this.lacksKey = false;
+    this.questions = questions;
+  }
+
+  /** Lists the new files, and determines to which timeline they belong. */
+  async refresh(ownEntry: OwnEntry): Promise<Ownership> {
+    await this.list();
     if (this.#isOwn) return 'own';
     const ownership = this.timeline === '' ? 'other' : await this.#compare(ownEntry);
     this.#isOwn = ownership === 'own';

@@ -8,9 +8,9 @@
  * this file, and writes none.
  */
 
-import { shellLine } from '../base/shell-line.js';
-import { type BackupFile, sortable } from './file-names.js';
+import { firstDirectoryOf, type TimelineName } from './file-names.js';
 import type { BackupStorage } from './storage/storage.js';
+import { acceptLine } from './writer-marks.js';
 
 /** If a timeline has several such files, the kind that comes first in this list counts. */
 const KINDS = ['accepted', 'unrelated', 'unattended', 'promoted', 'main'] as const;
@@ -36,11 +36,6 @@ export const ANY_LINEAGE: Lineage = { root: '0', kind: 'main' };
 /** The revision of a store to which no key was ever written. */
 export const EMPTY_REVISION = 1;
 
-type TimelineName = Pick<BackupFile, 'cluster' | 'timeline'>;
-
-const directoryOf = ({ cluster, timeline }: TimelineName): string =>
-  `${cluster}/${timeline}/${sortable(0)}`;
-
 export const isUnrelated = (lineage: Lineage | undefined): boolean => lineage?.kind === 'unrelated';
 
 /** Whether both are the main lineage, or the same unrelated one. */
@@ -64,7 +59,7 @@ export function writeLineage(
   of: TimelineName,
   { root, kind }: Lineage,
 ): Promise<void> {
-  return storage.write(`${directoryOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
+  return storage.write(`${firstDirectoryOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
 }
 
 /**
@@ -77,8 +72,8 @@ export async function readLineage(
   onRoot?: (root: string) => void,
 ): Promise<Lineage> {
   let lineage: Lineage | undefined;
-  for await (const name of storage.list(directoryOf(of))) {
-    if (name > `${directoryOf(of)}/log`) break;
+  for await (const name of storage.list(firstDirectoryOf(of))) {
+    if (name > `${firstDirectoryOf(of)}/log`) break;
     const file = parseLineageName(name);
     if (file === undefined) continue;
     onRoot?.(file.lineage.root);
@@ -89,9 +84,8 @@ export async function readLineage(
 
 /** Why restores skip a timeline, and the command that changes that. */
 export function unrelatedText(url: string, timeline: string): string {
-  const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${timeline}`);
   return (
     `timeline ${timeline} does not continue the data that was saved before it, so restores and ` +
-    `standbys skip it. To give up that data for it, run: ${accept}`
+    `standbys skip it. To give up that data for it, run: ${acceptLine(url, timeline)}`
   );
 }

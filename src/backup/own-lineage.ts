@@ -137,15 +137,6 @@ export class OwnLineage {
     await writeLineage(storage, { cluster: source.cluster, timeline }, lineage);
   }
 
-  /**
-   * Whether the newest timeline has displaced this member's without the operator's confirmation.
-   */
-  async checkStray(): Promise<boolean> {
-    if (isUnrelated(this.#own?.lineage)) return false;
-    const { kind } = await this.#read(this.#dependencies.known.timeline);
-    return kind === 'unrelated' || kind === 'unattended';
-  }
-
   get #root(): string | undefined {
     return typeof this.#provenance === 'object' ? this.#provenance.root : undefined;
   }

@@ -10,7 +10,8 @@ import {
   segmentsAfter,
   type Timeline,
 } from './catalog.js';
-import { BackupError, MomentError } from './errors.js';
+import { disputeText, isDisputed } from './disputes.js';
+import { AdvisedError, BackupError, MomentError } from './errors.js';
 import { type BackupFile, MAX_CLOCK_DIFFERENCE_MS, type Position } from './file-names.js';
 import { withoutIdleTimelines } from './idle-timelines.js';
 import { isSameLineage } from './lineage.js';
@@ -99,7 +100,7 @@ const hasRevision = (timeline: Timeline, revision: number): boolean =>
 /**
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
  * earlier moment.
- * @throws BackupError if the moment cannot be restored
+ * @throws BackupError if the moment cannot be restored, or two clusters have it
  */
 export async function planRestore(
   storage: BackupStorage,
@@ -110,13 +111,25 @@ export async function planRestore(
   if (!timelines.some(({ fullBackups }) => fullBackups.length > 0)) {
     throw new BackupError('the backup does not have a full backup yet');
   }
-  if (revision !== undefined) return planToRevision(timelines, revision);
-  return planToTime(
-    storage,
-    await withoutIdleTimelines(storage, timelines),
-    unixMs,
-    expectedRevision,
+  const plan =
+    revision === undefined
+      ? await planToTime(
+          storage,
+          await withoutIdleTimelines(storage, timelines),
+          unixMs,
+          expectedRevision,
+        )
+      : planToRevision(timelines, revision);
+  // A rival counts even before it has a full backup, and while no client writes to it.
+  const isNewest = !Number.isFinite(revision ?? unixMs) || plan.isLate;
+  const later = timelines.findLast((each) => hasFile(each, (file) => file.unixMs <= unixMs));
+  const disputed = timelines.findLast(
+    (each) =>
+      (each.name === plan.full.timeline || (isNewest && each === later)) &&
+      isDisputed(each, timelines),
   );
+  if (disputed) throw new AdvisedError(disputeText(storage.url, disputed, timelines));
+  return plan;
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Timeline } from '../base/timeline.js';
 import type { Entry } from '../raft/index.js';
 import type { Position } from './file-names.js';
 
@@ -35,6 +36,8 @@ export type Provenance =
 export interface BackupSource {
   /** The cluster's id. */
   readonly cluster: string;
+  /** Tells its cluster from a restored copy, which has the same id. Undefined if it has no record. */
+  readonly timeline?: Pick<Timeline, 'id' | 'ancestors'> | undefined;
   /**
    * The number of members that should write the backup before this one does: 0 for the first
    * follower, the highest for the leader.

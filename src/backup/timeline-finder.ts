@@ -6,6 +6,7 @@ import {
   type SegmentWriter,
   type SegmentWriterDependencies,
 } from './segment-writer.js';
+import type { SingleWriter } from './single-writer.js';
 import { entryAt } from './source.js';
 
 /** How far back to search for an entry that identifies a new timeline. */
@@ -14,6 +15,7 @@ const SEARCHED_ENTRIES = 100;
 export interface TimelineFinderDependencies extends SegmentWriterDependencies {
   readonly segments: SegmentWriter;
   readonly ownLineage: OwnLineage;
+  readonly writer: SingleWriter;
 }
 
 /**
@@ -25,7 +27,7 @@ export class TimelineFinder {
   /** A timeline that may not belong to this member's log, and since when it has not grown. */
   #unknown = { name: '', sinceMs: 0 };
   /** Since when the newest timeline is known to be that of another cluster, and not this member's. */
-  displacedSinceMs: number | undefined;
+  #displacedSinceMs: number | undefined;
   /** When the storage was last listed. */
   listedMs = Number.NEGATIVE_INFINITY;
 
@@ -40,14 +42,15 @@ export class TimelineFinder {
    * its entries are `patienceMs` old.
    */
   async find(patienceMs: number): Promise<boolean> {
-    const { source, known, recorder, segments, ownLineage, clock } = this.#dependencies;
+    const { source, known, recorder, segments, ownLineage, writer, clock } = this.#dependencies;
     recorder.mark();
     await ownLineage.load();
     const ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
     if (ownership === 'own') {
       await ownLineage.learn();
-      this.displacedSinceMs = undefined;
+      await writer.keep();
+      this.#displacedSinceMs = undefined;
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());
       if (end !== undefined) segments.continueAfter(end);
@@ -61,18 +64,15 @@ export class TimelineFinder {
     if (isUndecided && this.#mayOverlapSoon()) return false;
     let waitedMs = recorder.unsavedMs;
     if (segments.hasPosition && recorder.applyTimes.oldestMs === undefined) {
-      if (!(await source.isCurrent())) return false;
-      this.displacedSinceMs ??= clock.nowMs();
-      // The operator may have replaced this cluster on purpose. While it is idle, it begins no
-      // newer timeline, which would hide that replacement from restores.
-      if (!(await ownLineage.checkStray())) return false;
-      waitedMs = clock.nowMs() - this.displacedSinceMs;
+      this.#displacedSinceMs ??= clock.nowMs();
+      waitedMs = clock.nowMs() - this.#displacedSinceMs;
     }
     const isInTurn = (): boolean => source.rank === 0 || waitedMs >= patienceMs;
     // Restores use the newest timeline, so a member that is cut off must not begin one. Check the
     // rank again afterwards: until an initial member has applied the others' entries, it sees
     // itself as the first.
-    return isInTurn() && (await source.isCurrent()) && isInTurn() && this.#beginTimeline();
+    if (!(isInTurn() && (await source.isCurrent()) && isInTurn())) return false;
+    return (await writer.mayBegin(ownership, patienceMs)) && this.#beginTimeline();
   }
 
   /**
@@ -91,7 +91,7 @@ export class TimelineFinder {
 
   /** False if another member has just begun one, or the old one is this member's after all. */
   async #beginTimeline(): Promise<boolean> {
-    const { source, known, segments, ownLineage, clock, logger } = this.#dependencies;
+    const { source, known, segments, ownLineage, writer, clock, logger } = this.#dependencies;
     const { url } = this.#dependencies.storage;
     const { timeline } = known;
     // Compare again. After a power failure, the member can compare the saved entries only once it
@@ -99,10 +99,6 @@ export class TimelineFinder {
     const ownership = await known.refresh(this.#ownEntry);
     if (ownership === 'own' || known.timeline !== timeline) return false;
     const { last } = known;
-    if (ownership === 'other' && segments.hasPosition) {
-      const fields = { url, advice: 'give each cluster a URL of its own' };
-      logger.warn('another cluster with the same id is saved there, too', fields);
-    }
     const { index, revision } = source.position;
     const first = await this.#findIdentifyingEntry(index);
     const hasGap = ownership === 'unknown' && last !== undefined && last.index < first - 1;
@@ -113,7 +109,6 @@ export class TimelineFinder {
           url,
           'last-saved-index': last.index,
           'first-index': first,
-          advice: 'if another cluster uses this URL, too, give each one of its own',
         },
       );
     }
@@ -125,8 +120,9 @@ export class TimelineFinder {
     if ((await known.refresh(this.#ownEntry)) === 'own' || known.timeline !== timeline)
       return false;
     await ownLineage.begin(name, lineage);
+    await writer.begin(name);
     known.begin(name);
-    this.displacedSinceMs = undefined;
+    this.#displacedSinceMs = undefined;
     const lostFrom = hasGap ? last.index + 1 : undefined;
     await segments.begin({ index: first - 1, revision, unixMs }, lostFrom);
     return true;

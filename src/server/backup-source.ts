@@ -55,6 +55,10 @@ export class MemberBackupSource implements BackupSource {
     this.forcedIndex = entries?.findLast(isForcedRemoval)?.index ?? 0;
   }
 
+  get timeline(): BackupSource['timeline'] {
+    return this.#data.state.cluster.timeline;
+  }
+
   get isAlone(): boolean {
     return this.#data.state.cluster.members().length === 1;
   }

@@ -11,7 +11,14 @@ import {
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS } from './saved-hours.js';
-import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
+import {
+  live,
+  MemoryStorage,
+  SavedMember,
+  SharedLog,
+  savedRanges,
+  TAKE_OVER_MS,
+} from './saved-member.js';
 
 const check = { clock: systemClock, onRead: () => {} };
 
@@ -367,7 +374,7 @@ test('a disk that was put back begins a new timeline, also if the storage fails 
   back.entries.push(...log.entries.slice(0, newest.first));
   back.write(50);
   storage.failingReads = 1;
-  await live([new SavedMember(storage, back)], 5000, () => back.write());
+  await live([new SavedMember(storage, back)], TAKE_OVER_MS + 2000, () => back.write());
   assert.deepEqual(await savedOrigins(storage), ['a', 'b']);
 });
 
@@ -399,6 +406,7 @@ test('a restored cluster begins a timeline of its own beside the old one', async
   const restored = new SharedLog('b');
   restored.write(60);
   const member = new SavedMember(storage, restored);
+  await live([member], TAKE_OVER_MS);
   await live([member], 5000, () => restored.write());
   await live([member], 3000);
   const ranges = await savedRanges(storage);
@@ -422,7 +430,7 @@ test('what was there before a start counts as of the time when it was written', 
   assert.equal(plan.last?.index, 60);
 });
 
-test('a restored cluster of several members is saved at once, although the old one went farther', async () => {
+test('a restored cluster of several members is saved once nobody has answered, although the old one went farther', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 10_000, () => log.write());
@@ -432,6 +440,7 @@ test('a restored cluster of several members is saved at once, although the old o
     new SavedMember(storage, restored, 0, false),
     new SavedMember(storage, restored, 1, false),
   ];
+  await live(members, TAKE_OVER_MS);
   await live(members, 5000, () => restored.write());
   const ranges = await savedRanges(storage);
   assert.equal(ranges.length, 2);
@@ -506,7 +515,7 @@ test('a cluster does not write into the timeline of another one that has begun t
   await live([member], 5000, () => old.write());
   const next = new SavedMember(storage, restored);
   next.clock.aheadMs = 60_000;
-  await live([next], 5000, () => restored.write());
+  await live([next], TAKE_OVER_MS, () => restored.write());
   await live([member, next], 60_000, () => old.write());
   for (const origins of await savedOrigins(storage)) assert.equal(origins.length, 1, origins);
 });

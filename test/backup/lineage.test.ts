@@ -13,9 +13,8 @@ import {
 import { type Lineage, parseLineageName } from '../../src/backup/lineage.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
-import { findingsOf } from '../findings/backup-findings.js';
 import { HOUR_MS, saveBase } from './saved-hours.js';
-import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
+import { live, MemoryStorage, SavedMember, SharedLog, TAKE_OVER_MS } from './saved-member.js';
 
 let startedMs = 0;
 
@@ -33,7 +32,7 @@ async function saved(
   const member = new SavedMember(storage, log);
   member.clock.aheadMs = startedMs;
   member.firstIndex = firstIndex;
-  await live([member], 3000);
+  await live([member], TAKE_OVER_MS);
   return { log, member, backup: member.backup };
 }
 
@@ -114,30 +113,6 @@ test('of the timelines of earlier versions, the newest one with keys is restored
   assert.equal(await restored(storage), 3);
 });
 
-test('an idle cluster takes its backup back from a member that has restored beside it', async () => {
-  const storage = new MemoryStorage();
-  const cluster = await saved(storage, 'bootstrapped', 20);
-  const stray = await saved(storage, 'unattended', 3);
-  await live([cluster.member, stray.member], 40_000);
-  assert.deepEqual([await restored(storage), cluster.backup.conflict], [20, undefined]);
-  assert.match(stray.backup.conflict ?? '', /another cluster with the same id/);
-  assert.equal((await savedRanges(storage)).length, 3);
-});
-
-test('an idle cluster that a person has replaced only warns, until it is written to', async () => {
-  const storage = new MemoryStorage();
-  const { member, backup, log } = await saved(storage, 'bootstrapped', 20);
-  await saved(storage, 'restored', 3);
-  await live([member], 11_000);
-  assert.equal(await restored(storage), 3);
-  assert.match(backup.conflict ?? '', /another cluster with the same id/);
-  assert.deepEqual(findingsOf(backup), ['backup_conflict']);
-  log.write();
-  await live([member], 4000);
-  assert.deepEqual([await restored(storage), backup.conflict], [21, undefined]);
-  assert.deepEqual(findingsOf(backup), []);
-});
-
 test('files expire only within their line', async () => {
   const storage = new MemoryStorage();
   const expiredAfter = async (day: number, kind: Lineage['kind']): Promise<string[]> => {
@@ -163,7 +138,7 @@ test('a member that was forced before it knew its timeline continues it, but not
   await saveBase(storage, 25, (await readCatalog(storage, systemClock))[0]?.name);
   log.provenance = 'unknown';
   log.write(2);
-  await live([new SavedMember(storage, log)], 3000);
+  await live([new SavedMember(storage, log)], TAKE_OVER_MS);
   assert.equal(await restored(storage), 22);
 });
 
@@ -257,7 +232,7 @@ for (const [what, shared, firstIndex] of [
         provenance,
       );
       member.firstIndex = firstIndex;
-      await live([member], 3000);
+      await live([member], TAKE_OVER_MS);
       assert.deepEqual([await restored(storage), member.backup.conflict], [shared + 2, undefined]);
     }
   });
@@ -267,7 +242,7 @@ test('a forced member finds its timeline behind that of another cluster', async 
   const storage = new MemoryStorage();
   const { log } = await saved(storage, 'bootstrapped', 20);
   await saved(storage, 'bootstrapped', 3);
-  await live([survivorOf(storage, log, 20, INITIAL_PROVENANCE)], 3000);
+  await live([survivorOf(storage, log, 20, INITIAL_PROVENANCE)], TAKE_OVER_MS);
   assert.equal(await restored(storage), 22);
 });
 
@@ -276,7 +251,7 @@ test('a forced member of a cluster that came back empty stays in that line', asy
   await saved(storage, 'bootstrapped', 20);
   await live(
     [survivorOf(storage, await savedInSegments(storage, 'bootstrapped'), 30, 'unknown')],
-    3000,
+    TAKE_OVER_MS,
   );
   const [, empty, forced] = await readCatalog(storage, systemClock);
   assert.equal(forced?.lineage?.kind, 'unrelated');
@@ -289,7 +264,7 @@ test('the search for its timeline passes a damaged segment over, and waits for a
   const first = [...storage.files.keys()].find((name) => name.endsWith('.gz')) ?? assert.fail();
   storage.files.get(first)?.fill(0);
   storage.failingReads = 3;
-  await live([survivorOf(storage, log, 5, INITIAL_PROVENANCE)], 15_000);
+  await live([survivorOf(storage, log, 5, INITIAL_PROVENANCE)], 15_000 + TAKE_OVER_MS);
   assert.equal(await restored(storage), 7);
 });
 

@@ -15,7 +15,7 @@ function inLittleMemory(task: 'expired' | 'way'): Promise<unknown> {
 }
 
 test('expired files are found among very many in little memory, and in short turns', async () => {
-  assert.deepEqual(await inLittleMemory('expired'), { files: 15_003, namesInOneTurn: 502 });
+  assert.deepEqual(await inLittleMemory('expired'), { files: 15_003, namesInOneTurn: 501 });
 });
 
 test('so is the way to a moment', async () => {

@@ -68,6 +68,9 @@ export class MemoryStorage implements BackupStorage {
   }
 }
 
+/** Until a cluster has waited for an answer of its predecessor, and has saved. */
+export const TAKE_OVER_MS = 17_000;
+
 /** The log of a cluster. */
 export class SharedLog {
   readonly entries: Entry[] = [];
@@ -75,6 +78,8 @@ export class SharedLog {
   revision = 1;
   /** What its members have on their disks. */
   provenance: Provenance = 'unknown';
+  cluster = 'c1';
+  timeline: BackupSource['timeline'];
   readonly #origin: string;
 
   /** Two timelines of a cluster have other content at the same indexes. */
@@ -100,7 +105,7 @@ export class SharedLog {
 
 /** A member without a store, with a clock of its own: one whose clock stands is dead. */
 export class SavedMember implements BackupSource {
-  readonly cluster = 'c1';
+  readonly cluster: string;
   readonly clock = new ManualClock();
   readonly backup: Backup;
   /** Entries before this one are cut off. */
@@ -124,7 +129,10 @@ export class SavedMember implements BackupSource {
     rank = 0,
     isAlone = true,
     earlier?: BackupSource['earlier'],
+    aheadMs = 0,
   ) {
+    this.clock.aheadMs = aheadMs;
+    this.cluster = log.cluster;
     this.earlier = earlier;
     this.#log = log;
     this.rank = rank;
@@ -134,6 +142,10 @@ export class SavedMember implements BackupSource {
       { storage, source: this, clock: this.clock, logger: silentLogger },
     );
     this.backup.start();
+  }
+
+  get timeline() {
+    return this.#log.timeline;
   }
 
   get position() {

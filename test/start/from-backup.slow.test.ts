@@ -9,6 +9,7 @@ import { HIDDEN_STORAGE } from '../sim/recovery/bucket.js';
 import { Promotion, Restore } from '../sim/recovery/commands.js';
 import { damageStore } from '../sim/store-changes.js';
 import { SimCluster } from './sim-cluster.js';
+import { SAVE_MS } from './steps.js';
 
 const SHORT_LOG = {
   snapshotCount: 10,
@@ -16,7 +17,6 @@ const SHORT_LOG = {
   walSegmentBytes: 1024,
   maxWals: 1,
 };
-const SAVE_MS = 10_000;
 
 async function untilServing(cluster: SimCluster, ...machines: SimMachine[]): Promise<void> {
   for (const machine of machines) machine.start();

@@ -9,13 +9,13 @@ import type { SimMachine } from '../sim/member.js';
 import { Restore } from '../sim/recovery/commands.js';
 import { damageStore } from '../sim/store-changes.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
+import { SAVE_MS } from './steps.js';
 
 /** The log is truncated often, but keeps its first file; or loses that soon. */
 const COMPLETE_LOG = { snapshotCount: 10, snapshotCatchupEntries: 1, walSegmentBytes: 1 << 20 };
 const PARTIAL_LOG = { ...COMPLETE_LOG, walSegmentBytes: 1024, maxWals: 1 };
 /** So long, a member takes to delete old files of its log. */
 const PURGE_MS = 31_000;
-const SAVE_MS = 10_000;
 
 /** Returns all keys. */
 async function write(cluster: SimCluster, prefix: string, count = 60): Promise<string[]> {
@@ -367,7 +367,7 @@ test('the backup does not mix the writes of a forced member with those of the ma
   await cluster.settle(new Restore(bucket).run(a));
   await untilServing(cluster, a);
   assert.deepEqual(await cluster.keysAt(a), keys);
-  assert.match(readiness, /backup warning: .*another cluster with the same id/);
+  assert.match(readiness, /backup warning: .*another running cluster saves/);
 });
 
 test('initial members begin one timeline of the backup', async () => {

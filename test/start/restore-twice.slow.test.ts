@@ -8,8 +8,7 @@ import { InitialRestore } from '../../src/start/initial-restore.js';
 import { SimClient } from '../sim/client.js';
 import { HIDDEN_STORAGE } from '../sim/recovery/bucket.js';
 import { SimCluster } from './sim-cluster.js';
-
-const SAVE_MS = 5000;
+import { SAVE_MS } from './steps.js';
 
 /** All disks are lost, and the newest timeline has only its log. */
 async function loseBeforeBase(cluster: SimCluster): Promise<void> {

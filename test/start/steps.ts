@@ -7,7 +7,8 @@ import { Operator } from '../sim/operator.js';
 import { Restore } from '../sim/recovery/commands.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
 
-export const SAVE_MS = 10_000;
+/** Also for a restored or forced cluster, which first asks whether its predecessor still runs. */
+export const SAVE_MS = 20_000;
 const PLAIN = {
   autoReplace: false,
   initialClusterToken: 'etcd-cluster',

@@ -6,7 +6,7 @@ import { BackupError, DamageError, WrongKeyError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
 
 /** The suffix of encrypted files; a storage can also contain older, unencrypted ones. */
-const SUFFIX = '.enc';
+export const ENCRYPTED_SUFFIX = '.enc';
 const ALGORITHM = 'aes-256-gcm';
 export const KEY_BYTES = 32;
 const MAX_KEY_FILE_BYTES = 4096;
@@ -48,7 +48,7 @@ export async function readKey(path: string): Promise<Buffer> {
 export class EncryptedStorage implements BackupStorage {
   readonly url: string;
   readonly records: BackupStorage['records'];
-  readonly #storage: BackupStorage;
+  readonly plain: BackupStorage;
   readonly #key: Buffer;
   /** Whether the key is proven right. Until then, a damaged header looks like a wrong key. */
   #isKeyInUse = false;
@@ -56,25 +56,32 @@ export class EncryptedStorage implements BackupStorage {
   constructor(storage: BackupStorage, key: Buffer) {
     this.url = storage.url;
     this.records = storage.records;
-    this.#storage = storage;
+    this.plain = storage;
     this.#key = key;
   }
 
   async *list(directory: string, after = ''): AsyncGenerator<string> {
-    for await (const name of this.#storage.list(directory, after === '' ? '' : after + SUFFIX)) {
-      if (name.endsWith(SUFFIX)) yield name.slice(0, -SUFFIX.length);
+    for await (const name of this.plain.list(
+      directory,
+      after === '' ? '' : after + ENCRYPTED_SUFFIX,
+    )) {
+      if (name.endsWith(ENCRYPTED_SUFFIX)) yield name.slice(0, -ENCRYPTED_SUFFIX.length);
     }
   }
 
   async write(name: string, content: FileContent, sizeBytes: number): Promise<void> {
     const frames = Math.max(1, Math.ceil(sizeBytes / FRAME_BYTES));
     const encryptedBytes = HEAD_BYTES + sizeBytes + frames * TAG_BYTES;
-    await this.#storage.write(name + SUFFIX, this.#encrypt(name, content), encryptedBytes);
+    await this.plain.write(name + ENCRYPTED_SUFFIX, this.#encrypt(name, content), encryptedBytes);
     this.#isKeyInUse = true;
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
-    const frames = framesOf(this.#storage.read(name + SUFFIX), HEAD_BYTES, FRAME_BYTES + TAG_BYTES);
+    const frames = framesOf(
+      this.plain.read(name + ENCRYPTED_SUFFIX),
+      HEAD_BYTES,
+      FRAME_BYTES + TAG_BYTES,
+    );
     const { value: head } = await frames.next();
     const salt = head?.bytes.subarray(0, SALT_BYTES) ?? Buffer.alloc(0);
     const damaged = (): DamageError =>
@@ -102,11 +109,11 @@ export class EncryptedStorage implements BackupStorage {
   }
 
   remove(names: readonly string[]): Promise<void> {
-    return this.#storage.remove(names.map((name) => name + SUFFIX));
+    return this.plain.remove(names.map((name) => name + ENCRYPTED_SUFFIX));
   }
 
   close(): void {
-    this.#storage.close?.();
+    this.plain.close?.();
   }
 
   async *#encrypt(name: string, content: FileContent): AsyncGenerator<Buffer> {
@@ -124,6 +131,10 @@ export class EncryptedStorage implements BackupStorage {
     return Buffer.from(hkdfSync('sha256', this.#key, salt, `kvorum backup ${purpose}`, sizeBytes));
   }
 }
+
+/** The same location with encryption if `storage` is without, and the reverse. Only for names. */
+export const otherPartOf = (storage: BackupStorage): BackupStorage =>
+  storage.plain ?? new EncryptedStorage(storage, Buffer.alloc(0));
 
 function nonceOf(number: number, isLast: boolean): Buffer {
   const nonce = Buffer.alloc(12);

@@ -9,6 +9,8 @@ export interface BackupStorage {
   readonly url: string;
   /** Undefined if this kind of storage has none. */
   readonly records?: ConditionalRecords | undefined;
+  /** With encryption: the same location without it. */
+  readonly plain?: BackupStorage;
   /** Names in `directory` and its subdirectories, ascending, starting after `after`. */
   list(directory: string, after?: string): AsyncIterable<string>;
   /** All names that begin with `start`, also outside the layout of a backup. Undefined with encryption. */

@@ -3,12 +3,14 @@ import {
   type BackupFile,
   type BackupStorage,
   hasFile,
+  haveSameWriter,
   isSameLineage,
   isUrl,
   lineageAt,
   type Moment,
   newestRevisionOf,
   openStorage,
+  otherPartOf,
   plainPathOf,
   readCatalog,
   readKey,
@@ -72,11 +74,8 @@ export async function openParts(
 ): Promise<{ readonly storage: BackupStorage; readonly hiddenStorage: BackupStorage }> {
   const url = sourceUrl(location);
   const key = keyPath === '' ? undefined : await readKey(keyPath);
-  return {
-    storage: await openStorage(url, process.env, key),
-    // Reading the names does not need the right key.
-    hiddenStorage: await openStorage(url, process.env, key ? undefined : Buffer.alloc(0)),
-  };
+  const storage = await openStorage(url, process.env, key);
+  return { storage, hiddenStorage: otherPartOf(storage) };
 }
 
 /**
@@ -156,7 +155,8 @@ export function isNewestHidden({ timelines, hidden }: OpenBackup): boolean {
 
 /**
  * Chooses a cluster, by default the only one. Returns what can be read of it, and the newest
- * revision of both parts. `last` names a timeline: then only its lineage counts, up to it.
+ * revision of both parts. `last` names a timeline: then only its lineage counts, up to it, and its
+ * writer counts as chosen.
  * @throws BackupError if there are several to choose from, or if the moment is in the hidden part
  */
 export function chooseCluster(
@@ -177,7 +177,12 @@ export function chooseCluster(
     throw new BackupError(`the requested state ${whyHidden}`);
   }
   const newestRevision = newestRevisionOf(ofCluster);
-  return { timelines: chosen.filter((timeline) => timelines.includes(timeline)), newestRevision };
+  const readable = chosen.filter((timeline) => timelines.includes(timeline));
+  const withChoice = (timeline: Timeline): Timeline =>
+    named && haveSameWriter(timeline, named)
+      ? { ...timeline, marks: [...(timeline.marks ?? []), { id: '', kind: 'chosen' }] }
+      : timeline;
+  return { timelines: readable.map(withChoice), newestRevision };
 }
 
 /** @throws BackupError if there is none of this name, or several clusters have one */

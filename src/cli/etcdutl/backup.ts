@@ -1,10 +1,11 @@
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import {
-  ANY_LINEAGE,
-  BackupError,
+  acceptTimeline,
   chainsOf,
+  disputeText,
   findDamage,
+  isDisputed,
   isUnrelated,
   lineageAt,
   type Moment,
@@ -14,11 +15,9 @@ import {
   type Timeline,
   timelinesOf,
   unrelatedText,
-  writeLineage,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { REMOVAL, removeAtExit } from '../../base/remove-at-exit.js';
-import { shellLine } from '../../base/shell-line.js';
 import { type Restored, rehearseRestore, restoreBackup } from '../../recovery/backup/index.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
@@ -95,22 +94,25 @@ function rangesOf(timelines: readonly Timeline[]) {
   );
 }
 
-/**
- * A note for each cluster whose newest timeline is unrelated, and so is not restored by default.
- */
-function unrelatedNotes({
+/** A note for each cluster whose newest timeline is not restored by default. */
+function conflictNotes({
   storage,
   timelines,
 }: Pick<OpenBackup, 'storage' | 'timelines'>): string[] {
   return [...new Set(timelines.map(({ cluster }) => cluster))].flatMap((cluster) => {
-    const timeline = passedOver(timelinesOf(timelines, cluster));
-    return timeline === undefined ? [] : `note: ${unrelatedText(storage.url, timeline.name)}\n`;
+    const all = timelinesOf(timelines, cluster);
+    const [passed, main] = [passedOver(all), mainLineageOf(all)];
+    const newest = main.at(-1);
+    return [
+      passed && unrelatedText(storage.url, passed.name),
+      newest && isDisputed(newest, main) && disputeText(storage.url, newest, main),
+    ].flatMap((text) => (text ? `note: ${text}\n` : []));
   });
 }
 
 const accept: Command<UtlContext> = {
   usage: 'backup accept <url> --history {timeline}',
-  summary: 'Lets a cluster that began empty take the place of the data that was saved before',
+  summary: 'Chooses the cluster that saves now, if another one has saved there too',
   options: [
     textOption('history', '', 'the timeline to accept, as the warning names it'),
     CLUSTER_OPTION,
@@ -126,24 +128,9 @@ const accept: Command<UtlContext> = {
       const hidden = await readCatalog(hiddenStorage, systemClock);
       const all = [...(await readCatalog(storage, systemClock)), ...hidden];
       const named = namedTimeline(all, options.text('cluster'), options.text('history'), url);
-      const { cluster, lineage: { root } = ANY_LINEAGE } = named;
-      const timelines = timelinesOf(all, cluster);
-      const own = timelines.filter(
-        (timeline) => timeline === named || timeline.lineage?.root === root,
+      await acceptTimeline(named, timelinesOf(all, named.cluster), (timeline) =>
+        hidden.includes(timeline) ? hiddenStorage : storage,
       );
-      const later = mainLineageOf(timelines).find((other) =>
-        own.every(({ name }) => name < other.name),
-      );
-      if (later !== undefined) {
-        const restore = shellLine('etcdutl', 'backup', 'restore', url, `--history=${named.name}`);
-        throw new BackupError(
-          `timeline ${later.name} has come after it. To get its data, run: ${restore}`,
-        );
-      }
-      for (const timeline of own.toReversed()) {
-        const part = hidden.includes(timeline) ? hiddenStorage : storage;
-        await writeLineage(part, { cluster, timeline: timeline.name }, { root, kind: 'accepted' });
-      }
       terminal.write(
         `restores and standbys follow timeline ${named.name}; earlier ones will expire\n`,
       );
@@ -154,7 +141,7 @@ async function listBackup(
   { storage, timelines, hidden, whyHidden }: OpenBackup,
   { terminal, options }: UtlContext,
 ): Promise<void> {
-  for (const note of unrelatedNotes({ storage, timelines })) terminal.writeError(note);
+  for (const note of conflictNotes({ storage, timelines })) terminal.writeError(note);
   if (hidden.length > 0) terminal.writeError(`note: another part of the backup ${whyHidden}\n`);
   const ranges = rangesOf(timelines);
   const format = options.text('write-out');
@@ -211,7 +198,7 @@ const verify: Command<UtlContext> = {
         lastMs = Math.max(lastMs, unixMs);
       },
     });
-    for (const note of unrelatedNotes(opened)) terminal.write(note);
+    for (const note of conflictNotes(opened)) terminal.write(note);
     for (const outage of outages) terminal.write(`note: ${outage}\n`);
     for (const problem of damage) terminal.write(`${problem}\n`);
     const read = `${files} files, ${formatBytes(bytes)}`;
@@ -254,7 +241,11 @@ const RESTORE_OPTIONS: readonly OptionSpec[] = [
     help: 'the last revision to restore; with --at: the one that the store must have had then',
   },
   CLUSTER_OPTION,
-  textOption('history', '', 'the last timeline to use, even if it is unrelated to the others'),
+  textOption(
+    'history',
+    '',
+    "the last timeline to use, even if it is another cluster's than the newest",
+  ),
   BUMP_OPTION,
   ...MEMBER_OPTIONS,
 ];

@@ -2,16 +2,19 @@ import { join } from 'node:path';
 import {
   AdvisedError,
   ANY_LINEAGE,
+  acceptLine,
   BackupError,
   type BackupFile,
   type BackupStorage,
   chainsOf,
   DamageError,
+  disputeText,
   EMPTY_REVISION,
   farthest,
   filesOf,
   hasFile,
   hasKeys,
+  isDisputed,
   listBackupFiles,
   mainLineageOf,
   newestRevisionOf,
@@ -252,19 +255,20 @@ export class Standby {
   /** @throws BackupError if no timeline continues the standby's data */
   async #chooseTimeline(timelines: readonly Timeline[]): Promise<Timeline> {
     const { url } = this.#dependencies.storage;
-    const newest = mainLineageOf(timelines).at(-1);
+    const main = mainLineageOf(timelines);
+    const newest = main.at(-1);
     const passed = passedOver(timelines);
     this.warning = passed && unrelatedText(url, passed.name);
     const isEmpty = (this.state?.revision ?? Infinity) <= EMPTY_REVISION;
     const held = isEmpty ? undefined : await this.#directory.readTimeline();
     if (newest === undefined || newest.name < (held ?? '')) throw this.#withoutTimeline();
+    if (isDisputed(newest, main)) throw new AdvisedError(disputeText(url, newest, main));
     const { root, kind } = newest.lineage ?? ANY_LINEAGE;
     if (held === undefined || newest.name === held || kind === 'accepted') return newest;
-    if (this.state !== undefined && isRestoredWithout(this.state, mainLineageOf(timelines))) {
-      const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${newest.name}`);
+    if (this.state !== undefined && isRestoredWithout(this.state, main)) {
       throw new AdvisedError(
         `the backup has lost the standby's revision ${this.state.revision}, and the cluster has ` +
-          `restored itself without it. To set that store aside and follow the cluster, run: ${accept}`,
+          `restored itself without it. To set that store aside and follow the cluster, run: ${acceptLine(url, newest.name)}`,
       );
     }
     // If the backup was lost together with the cluster, a new empty cluster calls itself the main
