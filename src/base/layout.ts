@@ -65,6 +65,8 @@ export interface MemberLayout {
   readonly damagedBackend: string;
   /** Temporary files of a start. */
   readonly scratchDirectory: string;
+  /** The same for the search of the backup, which may run beside other steps. */
+  readonly searchDirectory: string;
   /**
    * An empty file. Until the next start, it shows that the member has begun to bootstrap its
    * cluster.
@@ -122,6 +124,7 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     backendPath: join(memberDirectory, 'backend'),
     damagedBackend: join(memberDirectory, 'backend.damaged'),
     scratchDirectory: join(memberDirectory, 'scratch'),
+    searchDirectory: join(memberDirectory, 'search'),
     bootstrapMark: join(memberDirectory, 'founding'),
     originFile: join(memberDirectory, 'origin'),
     promotedMark: join(memberDirectory, 'promoted'),

@@ -1,7 +1,7 @@
 import {
   BackupError,
-  type BackupStorage,
   openStorage,
+  otherPartOf,
   readKey,
   sourceFileAt,
   sourceUrl,
@@ -49,29 +49,16 @@ export async function firstStartDependencies(
     };
     const key =
       encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile).catch(withoutKey);
-    const [storage, hiddenStorage] = await openBothWays(url, key);
+    const storage = await openStorage(url, process.env, key);
     const settings = { ...options, ...initialRestore };
-    const tools = { storage, hiddenStorage, disk, clock, logger };
+    const tools = { storage, hiddenStorage: otherPartOf(storage), disk, clock, logger };
     const file = await sourceFileAt(url);
     if (file === undefined) return { peerAnswers, restorer: new InitialRestore(settings, tools) };
-    const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);
-    const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
+    const restorer = new InitialSnapshot(settings, { ...tools, file });
     return { peerAnswers, restorer };
   } catch (error) {
     if (error instanceof BackupError)
       throw withCause(startFailed(`--initial-restore-url: ${error.message}`), error);
     throw error;
   }
-}
-
-/**
- * Opens the backup twice: with the given encryption setting, and with the opposite one. Listing the
- * names does not need the right key.
- */
-async function openBothWays(
-  url: string,
-  key: Buffer | undefined,
-): Promise<[BackupStorage, BackupStorage]> {
-  const otherKey = key ? undefined : Buffer.alloc(0);
-  return [await openStorage(url, process.env, key), await openStorage(url, process.env, otherKey)];
 }

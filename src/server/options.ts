@@ -1,5 +1,5 @@
 import type { TokenOptions } from '../auth/index.js';
-import type { BackupStorage, ConditionalRecords } from '../backup/index.js';
+import type { BackupFile, BackupStorage, ConditionalRecords } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
@@ -187,23 +187,23 @@ export interface SavedCluster {
   readonly newestFile: string;
 }
 
-/** A snapshot file that `--initial-restore-url` names. */
-export interface SnapshotFacts {
-  readonly url: string;
-  /** Why it must not be restored, and what to do; otherwise ''. */
-  readonly obstacle: string;
+/** The data that `--backup-url` has of a member's own cluster. */
+export interface OwnBackup {
+  /** More than one, if the cluster was restored with other flags. */
+  readonly clusters: readonly string[];
+  readonly last: BackupFile;
 }
 
 /** A backup or snapshot to restore at the first start. Its methods throw BootstrapError. */
 export interface Restorer {
   /** The arguments with which `etcdutl backup restore` gives the same state. */
   readonly commandArguments?: readonly string[];
-  /**
-   * The arguments for `etcdutl snapshot restore`. Undefined if the source is a backup, as are the
-   * snapshot facts.
-   */
+  /** The arguments for `etcdutl snapshot restore`; undefined if the source is a backup. */
   snapshotArguments?(): Promise<readonly string[] | undefined>;
-  snapshotFacts?(): Promise<SnapshotFacts | undefined>;
+  /** Undefined if the source is a backup. */
+  snapshotUrl?(): Promise<string | undefined>;
+  /** Whether the source has that data too, or is of a cluster that came after it. Call `savedCluster` first. */
+  covers?(own: OwnBackup): Promise<boolean>;
   /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
   savedCluster?(scratchDirectory: string): Promise<SavedCluster | undefined>;
   /** Whether there is no backup, and the cluster may begin without one. */

@@ -464,7 +464,7 @@ export class KvorumServer {
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */
   get forceDanger(): string | undefined {
     if (!this.options.forceNewCluster || this.cluster.memberCount < 2) return undefined;
-    return 'this member was started with --force-new-cluster: remove it, or a start at which the others do not answer splits the cluster';
+    return 'this member was started with --force-new-cluster: remove it, or it cannot start again';
   }
 
   /** How often this process has repaired the store. */

@@ -30,12 +30,13 @@ export interface Situation {
 export async function adviceFor(
   { kind, remedies = [] }: StartPlan,
   start: Start,
-  { backup, peers }: Pick<Surroundings, 'backup' | 'peers'>,
+  { backup, peers, unusedRestores: [restored = ''] = [] }: Surroundings,
 ): Promise<string[]> {
   if (remedies.length === 0) return [];
   const { options, layout, disk, startedUnixMs: unixMs } = start;
-  const hasLog = kind === 'found' || (await walExists(disk, layout.walDirectory));
+  const hasLog = await walExists(disk, layout.walDirectory);
   const situation = { hasLog, unixMs };
+  const { backupUrl = '' } = options;
   const texts: Record<Remedy, string> = {
     ...(await lastCopyAdvice(start, situation, remedies.includes('replace'))),
     promote:
@@ -59,13 +60,24 @@ export async function adviceFor(
           options,
           await savedSource(start, backup),
           situation,
-          kind === 'wait',
           peers.some(({ namedBy }) => namedBy !== 'flags'),
         )
       : '',
+    'restore-saved':
+      'if its volume is only not mounted, mount it, and restart this member; to go on with the backup, start all ' +
+      `initial members with ${shellLine(`--initial-restore-url=${backupUrl}`)} and no other --initial-restore flag, ` +
+      `or stop them, and on each run: ${restoreLine(backupSource(options, [backupUrl]), options, situation)}`,
+    'give-up-saved':
+      backup === 'unreadable'
+        ? 'it goes on as soon as that can be read; to begin without it on purpose, start it with another --backup-url, or none'
+        : 'to begin anew on purpose, start the initial members with a --backup-url that is empty, or a new --initial-cluster-token',
+    'use-restored':
+      `to serve that, start this member with ${shellLine(`--data-dir=${restored}`)}, or ` +
+      `run: ${setAside(options, situation)} && ${shellLine('mv', layoutOf(restored).memberDirectory, options.dataDir)}; ` +
+      'to begin empty on purpose, delete the restored `member` directory, or move it elsewhere',
   };
   const advice = remedies.map((remedy) => texts[remedy]);
-  if (start.flags.hasRootPassword && remedies.includes('restore-all'))
+  if (start.flags.hasRootPassword && remedies.some((remedy) => remedy.startsWith('restore-')))
     advice.unshift(
       'data that etcdutl restores gets no authentication from --initial-root-password-file',
     );
@@ -139,7 +151,6 @@ function restoreAllAdvice(
   options: ServerOptions,
   source: string,
   situation: Situation,
-  mayOthersHaveData: boolean,
   hasUnlistedPeers: boolean,
 ): string {
   if (options.initialMembers.length === 1 && hasUnlistedPeers) {
@@ -148,8 +159,6 @@ function restoreAllAdvice(
       `afterwards with "etcdctl member add", and on this one alone run: ${restoreLine(source, options, situation)}`
     );
   }
-  if (!mayOthersHaveData)
-    return `to go on with the backup instead, stop all initial members, and on each run: ${restoreLine(source, options, situation)}`;
   const initialClusterToken = successorToken(options.initialClusterToken);
   return (
     'if the quorum is lost for good and you prefer the backup, stop all members, give the initial members ' +

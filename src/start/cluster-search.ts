@@ -1,7 +1,8 @@
-import { listBackupFiles, readCatalog, WrongKeyError } from '../backup/index.js';
+import { WrongKeyError } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import { formatId } from '../membership/index.js';
-import type { SavedCluster } from '../server/options.js';
+import { findUnusedRestores } from '../recovery/directory/neighbours.js';
+import type { OwnBackup, SavedCluster } from '../server/options.js';
 import { decodeRecord, RECORD_NAME } from '../server/services/witness/stored-record.js';
 import { TimedRecords } from '../server/services/witness/timed-records.js';
 import { changedSizeOf, initialClusterOf } from '../server/state/initial-cluster.js';
@@ -17,18 +18,9 @@ import {
   withCalls,
   withMembers,
 } from './known-cluster.js';
+import { OwnBackupSearch } from './own-backup.js';
 import { asksFirst, looksForCluster } from './plan.js';
-import { findSavedCluster, readSavedCluster } from './saved-cluster.js';
-
-/**
- * A member must be able to start without its backup, so a hanging storage delays it at most this
- * long.
- */
-const BACKUP_TIMEOUT_MS = 3000;
-/**
- * After this time, the search among the other clusters in the backup starts no further download.
- */
-const SEARCH_TIMEOUT_MS = 60_000;
+import { readSavedCluster } from './saved-cluster.js';
 
 type Named = Pick<PeerFacts, 'name' | 'peerUrls' | 'namedBy'>;
 
@@ -38,10 +30,9 @@ type Named = Pick<PeerFacts, 'name' | 'peerUrls' | 'namedBy'>;
  */
 export class ClusterSearch {
   readonly #start: Start;
+  readonly #backup: OwnBackupSearch;
   #known = NOTHING;
   #saved: SavedCluster | undefined;
-  /** The id under which `--backup-url` has this member's cluster; '' if it has not. */
-  #savedId = '';
   #remembered: KnownCluster | undefined;
   /**
    * Since we read the backup, every peer has answered and none has had a leader, so it is
@@ -51,6 +42,7 @@ export class ClusterSearch {
 
   constructor(start: Start) {
     this.#start = start;
+    this.#backup = new OwnBackupSearch(start);
   }
 
   #learn(facts: Partial<Surroundings>): void {
@@ -66,20 +58,23 @@ export class ClusterSearch {
       reportOrigin(progress.origin, start);
       if (!looksForCluster(flags)) return this.#known;
       let isQuiet = await this.#askAll();
-      if (isQuiet && !this.#isBackupRead) {
+      if (isQuiet && !this.#isBackupRead && this.#known.backup !== 'unreadable') {
         await this.#readBackup();
         isQuiet = await this.#askAll();
       }
       this.#isBackupRead = isQuiet && this.#known.backupProblem === '';
       if (isQuiet) this.#learn({ hasSeenBootstrap: true });
+    } else {
+      // They may have been asked while the backup could not be read.
+      this.#learn({ peers: [] });
     }
     if (!flags.isExisting && flags.initialNames.length === 1) await this.#askWitness();
     return this.#known;
   }
 
   /**
-   * The first call waits for incoming requests and searches the backup. Later calls only record new
-   * requests.
+   * The first call waits for incoming requests, and searches the backup and the directories around.
+   * Later calls record new requests, and go on with a search of the backup that has not succeeded.
    */
   async #lookForCluster(): Promise<void> {
     const start = this.#start;
@@ -90,9 +85,9 @@ export class ClusterSearch {
       this.#remembered = await recallCluster(start);
       if (listenForCallsMs > 0) reportOrigin('', start);
       const endMs = scope.nowMs() + listenForCallsMs;
-      this.#learn({ backup: await this.#findBackup() });
+      this.#learn({ ...(await this.#backup.take()), unusedRestores: await this.#findRestores() });
       if (scope.nowMs() < endMs) await scope.sleep(endMs - scope.nowMs());
-    }
+    } else if (this.#known.backup === 'unreadable') this.#learn(await this.#backup.take());
     const { calls = [] } = peerAnswers ?? {};
     await this.#remember(withCalls(this.#remembered, calls, options));
     const foreign = calls.find(
@@ -119,7 +114,8 @@ export class ClusterSearch {
   }
 
   #noteClusterIds(): void {
-    const savedId = this.#savedId === '' ? undefined : BigInt(`0x${this.#savedId}`);
+    const { cluster } = this.#backup;
+    const savedId = cluster === undefined ? undefined : BigInt(`0x${cluster}`);
     const ids = [this.#remembered?.clusterId, savedId, this.#saved?.clusterId];
     this.#learn({ knownClusterIds: ids.filter((id) => id !== undefined) });
   }
@@ -195,38 +191,12 @@ export class ClusterSearch {
     return { ...member, stage: 'silent', origin: '', problem };
   }
 
-  async #findBackup(): Promise<Surroundings['backup']> {
-    const start = this.#start;
-    const { backup, options, layout, scope, logger } = start;
-    if (backup === undefined) return 'none';
-    const own = formatId(initialClusterOf(options).clusterId);
-    const find = async (): Promise<Surroundings['backup']> => {
-      for await (const _ of listBackupFiles(backup, scope, own)) return 'saved';
-      return 'none';
-    };
-    const found = await Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]).catch(
-      () => undefined,
-    );
-    if (found === undefined) return 'unreadable';
-    this.#savedId = found === 'saved' ? own : '';
-    try {
-      const timelines = await readCatalog(backup, scope);
-      const other = await findSavedCluster(
-        backup,
-        timelines,
-        options,
-        layout.scratchDirectory,
-        start,
-        SEARCH_TIMEOUT_MS,
-      );
-      this.#savedId = other ?? this.#savedId;
-    } catch (error) {
-      logger.warn('cannot look for this member among the clusters of the backup', {
-        error: errorText(error),
-      });
-      if (found === 'none') return 'unreadable';
-    }
-    return this.#savedId === '' ? 'none' : 'saved';
+  #findRestores(): Promise<string[]> {
+    const { options, disk } = this.#start;
+    const { dataDir, name, advertisePeerUrls: peerUrls, initialMembers } = options;
+    const others = initialMembers.filter((member) => member.name !== name);
+    const otherPeerUrls = others.flatMap((member) => member.peerUrls);
+    return findUnusedRestores({ dataDir, name, peerUrls, otherPeerUrls, isRestored: false }, disk);
   }
 
   async #readBackup(): Promise<void> {
@@ -234,9 +204,16 @@ export class ClusterSearch {
     const { restorer, backup, layout, logger } = start;
     const allowsEmpty = (await restorer?.allowsEmpty()) ?? true;
     let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchDirectory);
-    if (saved === undefined && backup !== undefined && this.#known.backup === 'saved') {
+    const { cluster } = this.#backup;
+    let own: OwnBackup | undefined;
+    try {
+      own = await this.#backup.readData();
+    } catch (error) {
+      return this.#learn({ backupProblem: errorText(error) });
+    }
+    if (saved === undefined && backup !== undefined && cluster !== undefined) {
       try {
-        saved = await readSavedCluster(backup, this.#savedId, layout.scratchDirectory, start);
+        saved = await readSavedCluster(backup, cluster, layout.scratchDirectory, start);
       } catch (error) {
         if (!(error instanceof WrongKeyError))
           return this.#learn({ backupProblem: errorText(error) });
@@ -248,7 +225,10 @@ export class ClusterSearch {
     if (saved?.newestFile !== this.#saved?.newestFile) reportOrigin('', start);
     this.#saved = saved;
     this.#noteClusterIds();
-    this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
+    const savedWrites =
+      own && (!allowsEmpty && (await restorer?.covers?.(own)) ? 'restored' : 'lost');
+    const snapshotUrl = await restorer?.snapshotUrl?.();
+    this.#learn({ allowsEmpty, backupProblem: '', savedWrites, snapshotUrl });
   }
 
   /** If the witness is unavailable, its last answer stays valid. */

@@ -1,6 +1,6 @@
 /** Everything that a plan depends on, as plain values. */
 import type { Standing } from '../peer/index.js';
-import type { InitialMember, SnapshotFacts } from '../server/options.js';
+import type { InitialMember } from '../server/options.js';
 
 /**
  * An origin identifies the initial state of a cluster: the empty store, a snapshot file, or one
@@ -52,7 +52,7 @@ export interface WholeDirectory {
   readonly forceOnce: 'none' | 'current' | 'outdated';
   /** Set if an earlier start has refused the same settings to force. */
   readonly forceRefusal?: ForceRefusal | undefined;
-  /** Its last run is known to have been without `--force-new-cluster`. */
+  /** Whether its last run was without `--force-new-cluster`; undefined if that is not known. */
   readonly ranWithoutForce?: boolean | undefined;
   readonly address?: ChangedAddress | undefined;
   /** It is a cluster of one to which no client has written, and another cluster has dialed it. */
@@ -185,13 +185,18 @@ export interface Surroundings {
   readonly knownClusterIds?: readonly bigint[] | undefined;
   /** Set if a cluster has dialed this member at an address that its settings lack. */
   readonly unadvertised?: UnadvertisedAddress | undefined;
-  /** Whether `--backup-url` has data of this cluster. */
+  /** Whether `--backup-url` has files of this cluster. */
   readonly backup: 'none' | 'saved' | 'unreadable';
-  /** Why the list of members cannot be read from the backup now; otherwise ''. */
+  /** Set if clients' writes are among them: whether `--initial-restore-url` would bring those back. */
+  readonly savedWrites?: 'restored' | 'lost' | undefined;
+  /** Directories around this one that were restored for this member, and that none has started on. */
+  readonly unusedRestores?: readonly string[];
+  /** Why the backup cannot be read now; otherwise ''. */
   readonly backupProblem: string;
   /** False if `--initial-restore-url` has a backup, or is not optional. */
   readonly allowsEmpty: boolean;
-  readonly snapshot?: SnapshotFacts | undefined;
+  /** Set if `--initial-restore-url` names a snapshot file. */
+  readonly snapshotUrl?: string | undefined;
   /** The other members according to the witness. */
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */

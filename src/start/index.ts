@@ -5,8 +5,8 @@
  * 1. **A silent member may be alive.** While any member named by the flags, the backup or the
  *    witness does not answer, this one neither bootstraps nor restores by itself. It waits, and
  *    logs for whom, and which command ends the wait.
- * 2. **An empty store never replaces data**: not in a bootstrap, a backup, its expiry, or a
- *    standby.
+ * 2. **An empty or older store never replaces data** that the member can see: in its backup, or in a
+ *    restore that was made for it. A backup that cannot be read may have such data.
  * 3. **The last good copy stays** until its replacement is durable. Any step can be killed, or lose
  *    its disk, and be repeated.
  * 4. **A flag that discards data acts once.** It never acts when the member reopens its data within

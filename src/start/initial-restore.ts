@@ -5,22 +5,32 @@ import {
   hasFile,
   type Moment,
   MomentError,
+  mainLineageOf,
   newestRevisionOf,
   planRestore,
+  REVISION_STEP,
   readCatalog,
+  skipDamage,
   type Timeline,
+  timeName,
   withoutIdleTimelines,
 } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
+import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { formatId } from '../membership/index.js';
 import { restoreBackup } from '../recovery/backup/restore-backup.js';
-import { chooseRevisionBump } from '../recovery/backup/revision-bump.js';
+import { chooseRevisionBump, isBumpedFrom } from '../recovery/backup/revision-bump.js';
 import { BootstrapError } from '../server/errors.js';
-import type { Restorer, SavedCluster } from '../server/options.js';
+import type { OwnBackup, Restorer, SavedCluster } from '../server/options.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
 import type { Disk } from '../storage/disk.js';
-import { type AddressOptions, findSavedCluster, readSavedCluster } from './saved-cluster.js';
+import {
+  type AddressOptions,
+  findSavedCluster,
+  readSavedCluster,
+  stateOfFullBackup,
+} from './saved-cluster.js';
 import { findSuccessor } from './successor.js';
 
 export interface InitialRestoreOptions extends AddressOptions {
@@ -73,6 +83,8 @@ export class InitialRestore implements Restorer {
   #cluster: string;
   /** The cluster that has a member at this one's address, and another id than its flags give. */
   #atAddress: string | undefined;
+  /** The ids of this member's cluster, if the source is the backup to which that saves. */
+  #ownClusters: readonly string[] = [];
 
   constructor(options: InitialRestoreOptions, dependencies: InitialRestoreDependencies) {
     this.#options = options;
@@ -130,13 +142,14 @@ export class InitialRestore implements Restorer {
       const timelines = await readCatalog(storage, clock);
       if (timelines.length === 0) return undefined;
       const options = this.#options;
-      this.#atAddress = await findSavedCluster(
+      const found = await findSavedCluster(
         storage,
         timelines,
         options,
         scratchDirectory,
         this.#dependencies,
       );
+      this.#atAddress = found.atAddress;
       const cluster = this.#chooseCluster(timelines, formatId(clusterId));
       this.#cluster = cluster;
       const saved = await readSavedCluster(storage, cluster, scratchDirectory, this.#dependencies);
@@ -147,6 +160,26 @@ export class InitialRestore implements Restorer {
         return { ...saved, clusterId: BigInt(`0x${cluster}`) };
       return isOwn ? saved : undefined;
     });
+  }
+
+  async covers({ clusters, last }: OwnBackup): Promise<boolean> {
+    const { storage, hiddenStorage, clock } = this.#dependencies;
+    const all = await explained(async () => [
+      ...(await readCatalog(storage, clock)),
+      ...(await readCatalog(hiddenStorage, clock)),
+    ]);
+    // Without a chosen cluster nothing is readable, and the restore says why.
+    const isOwn =
+      (this.#cluster === '' || clusters.includes(this.#cluster)) &&
+      all.some(
+        (each) =>
+          each.cluster === last.cluster &&
+          each.name === last.timeline &&
+          hasFile(each, ({ index }) => index >= last.index),
+      );
+    this.#ownClusters = isOwn ? clusters : [];
+    const first = all.find(({ cluster }) => cluster === this.#cluster);
+    return isOwn || (first?.name ?? '') > timeName(last.unixMs);
   }
 
   restore(dataDir: string, origin: string | undefined): Promise<string> {
@@ -164,6 +197,8 @@ export class InitialRestore implements Restorer {
       { ...this.#options, dataDir, walDir: '', moment, timelines, newestRevision: 0, revisionBump },
       this.#dependencies,
     );
+    if (origin === undefined && moment.unixMs !== undefined)
+      await this.#checkNotRestoredBefore({ unixMs: moment.unixMs, revision }, all, dataDir);
     const point: Point = { cluster, unixMs, index, revision, revisionBump };
     const restored = JSON.stringify(point);
     if (origin !== undefined && restored !== origin) {
@@ -177,6 +212,35 @@ export class InitialRestore implements Restorer {
       'bump-revision': revisionBump,
     });
     return restored;
+  }
+
+  /** `--initial-restore-at` acts once. If it is left over, it must not discard what was written since. */
+  async #checkNotRestoredBefore(
+    { unixMs, revision }: Pick<Point, 'unixMs' | 'revision'>,
+    all: readonly Timeline[],
+    dataDir: string,
+  ): Promise<void> {
+    const { storage } = this.#dependencies;
+    const isSameState = (other: number): boolean =>
+      other > revision && (other - revision) % REVISION_STEP === 0;
+    const main = mainLineageOf(all.filter(({ cluster }) => this.#ownClusters.includes(cluster)));
+    if (isSameState(newestRevisionOf(main))) return;
+    for (const { fullBackups, segments } of main) {
+      const [full] = fullBackups;
+      const [first = full] = segments;
+      if (!first || first.revision < revision + REVISION_STEP || !isBumpedFrom(revision, first))
+        continue;
+      const scratch = layoutOf(dataDir).scratchDirectory;
+      const state =
+        full &&
+        (await stateOfFullBackup(storage, full, scratch, this.#dependencies).catch(skipDamage));
+      if (state && !isSameState(state.restoredRevision ?? 0)) continue;
+      const at = new Date(unixMs).toISOString();
+      throw new BackupError(
+        `the cluster has gone back to ${at} before, and the backup has what it wrote since. For the newest state, ` +
+          'start all initial members without --initial-restore-at. To go back again on purpose, keep it, and give them a --backup-url that is empty',
+      );
+    }
   }
 
   async #choose(readable: readonly Timeline[]): Promise<Choice> {

@@ -1,26 +1,19 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import {
-  type BackupStorage,
   copyPlain,
-  EMPTY_REVISION,
   isSingleObject,
-  newestRevisionOf,
   plainPathOf,
   REVISION_STEP,
-  readCatalog,
   type SourceFile,
 } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import { knob } from '../base/knob.js';
 import { DATABASE, layoutOf } from '../base/layout.js';
-import { shellLine } from '../base/shell-line.js';
-import { formatId } from '../membership/index.js';
 import { restoreSnapshot } from '../recovery/restore/restore-snapshot.js';
 import { SECTOR_BYTES, SnapshotFile } from '../recovery/restore/snapshot-file.js';
 import { BootstrapError, RestoreError } from '../server/errors.js';
-import type { Restorer, SavedCluster, ServerOptions, SnapshotFacts } from '../server/options.js';
-import { initialClusterOf } from '../server/state/initial-cluster.js';
+import type { OwnBackup, Restorer, SavedCluster, ServerOptions } from '../server/options.js';
 import { Bucket } from '../storage/backend/index.js';
 import { BoltCorruptError } from '../storage/bolt/index.js';
 import { type Disk, hasCode } from '../storage/disk.js';
@@ -30,19 +23,16 @@ import {
   type InitialRestoreDependencies,
   type InitialRestoreOptions,
 } from './initial-restore.js';
-import { readSavedCluster } from './saved-cluster.js';
 
 /** If the file is gone or unreadable, only this suffix distinguishes a snapshot from a backup. */
 const SNAPSHOT_SUFFIX = /\.db(?:\.gz)?$/;
 const READ_BYTES = knob('initial-snapshot.READ_BYTES', 1 << 20, [5000]);
 
-type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir'>;
+type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir' | 'backupUrl'>;
 
 export interface InitialSnapshotDependencies extends InitialRestoreDependencies {
   /** The URL as a file: its path, or an object. */
   readonly file: SourceFile;
-  /** `--backup-url`, and the same with the other setting of encryption; empty without one. */
-  readonly ownBackups: readonly BackupStorage[];
 }
 
 /**
@@ -65,21 +55,17 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     return !(await this.#findFile()) && (await super.allowsEmpty());
   }
 
-  /**
-   * The snapshot lists the members of the cluster that it was taken from. This cluster's members
-   * are found in its own backup.
-   */
+  /** The snapshot lists the members of the cluster that it was taken from, which is not this one. */
   override async savedCluster(scratchDirectory: string): Promise<SavedCluster | undefined> {
-    if (!(await this.#findFile())) return await super.savedCluster(scratchDirectory);
-    const [backup] = this.#dependencies.ownBackups;
-    if (backup === undefined) return undefined;
-    const saved = readSavedCluster(backup, this.#ownCluster, scratchDirectory, this.#dependencies);
-    return await saved.catch(refuseUnchecked);
+    return (await this.#findFile()) ? undefined : await super.savedCluster(scratchDirectory);
   }
 
-  async snapshotFacts(): Promise<SnapshotFacts | undefined> {
-    if (!(await this.#findFile())) return undefined;
-    return { url: this.#dependencies.storage.url, obstacle: await this.#findObstacle() };
+  override async covers(own: OwnBackup): Promise<boolean> {
+    return !(await this.#findFile()) && (await super.covers(own));
+  }
+
+  async snapshotUrl(): Promise<string | undefined> {
+    return (await this.#findFile()) ? this.#dependencies.storage.url : undefined;
   }
 
   async snapshotArguments(): Promise<string[] | undefined> {
@@ -105,14 +91,10 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     }
   }
 
-  get #ownCluster(): string {
-    return formatId(initialClusterOf(this.#options).clusterId);
-  }
-
   get #isNamedAsFile(): boolean {
-    const { file, storage, ownBackups } = this.#dependencies;
+    const { file, storage } = this.#dependencies;
     const name = typeof file === 'string' ? file : file.name;
-    return SNAPSHOT_SUFFIX.test(name) && storage.url !== ownBackups[0]?.url;
+    return SNAPSHOT_SUFFIX.test(name) && storage.url !== this.#options.backupUrl;
   }
 
   #explain(cause: unknown): BootstrapError {
@@ -144,27 +126,6 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
       () => false,
       (error) => hasCode(error, 'ENOTDIR') || this.#isNamedAsFile,
     );
-  }
-
-  async #findObstacle(): Promise<string> {
-    const { ownBackups, clock, logger } = this.#dependencies;
-    for (const backup of ownBackups) {
-      const all = await readCatalog(backup, clock).catch(refuseUnchecked);
-      const own = all.filter(({ cluster }) => cluster === this.#ownCluster);
-      if (
-        own.some(({ fullBackups }) => fullBackups.length > 0) &&
-        newestRevisionOf(own) > EMPTY_REVISION
-      ) {
-        return (
-          '--backup-url has data of this cluster, which may be newer. To go on with that, start all ' +
-          `initial members with ${shellLine(`--initial-restore-url=${backup.url}`)}; to give it up for the ` +
-          'file, start them with a new --initial-cluster-token'
-        );
-      }
-      if (all.length > own.length)
-        logger.warn('--backup-url has data of another cluster, which may be newer than the file');
-    }
-    return '';
   }
 
   /** Returns the path at which the file can be read. */
@@ -204,11 +165,6 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     }
     return own;
   }
-}
-
-function refuseUnchecked(cause: unknown): never {
-  const doubt = 'cannot tell whether --backup-url has newer data than the snapshot file';
-  throw new BootstrapError(`--initial-restore-url: ${doubt}: ${errorText(cause)}`, { cause });
 }
 
 /** The checks that a file without a digest needs besides those of its pages. */

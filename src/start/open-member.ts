@@ -131,7 +131,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
     // a WAL.
     await tryToWriteMarker(snapDirectory, start);
     await snapshotter.prepare();
-    for (const path of [layout.initialRestore, layout.scratchDirectory]) {
+    for (const path of [layout.initialRestore, layout.scratchDirectory, layout.searchDirectory]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
     if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);

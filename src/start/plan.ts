@@ -52,6 +52,9 @@ export type Remedy =
   | 'force'
   | 'restore-all'
   | 'begin-empty'
+  | 'restore-saved'
+  | 'give-up-saved'
+  | 'use-restored'
   | 'return'
   | 'unmark'
   | 'keep-outdated';
@@ -82,6 +85,11 @@ const GIVE_WAY: StartPlan = {
   kind: 'set-aside',
   reason: 'another cluster lists this member, so it gives up its own, which has never had a key',
   isAlarming: true,
+};
+
+const BOOTSTRAP_EMPTY: StartPlan = {
+  kind: 'found',
+  reason: 'no member is known to have data, so the cluster starts without keys',
 };
 
 function refuse(reason: string, ...remedies: Remedy[]): StartPlan {
@@ -363,17 +371,20 @@ function planWithData(
 
 /**
  * No quorum answers, but one did at an earlier start with the same settings, and may only be
- * rebooting. Undefined if nothing stands against the forced start.
+ * rebooting. The same goes for a flag with which the member has run beside others. Undefined if nothing stands against the forced start.
  */
 function planAfterRefusal(
-  { forceRefusal, forceToken }: WholeDirectory,
+  directory: WholeDirectory,
   { isForced }: StartFlags,
   { peers, reachableSurveys = 0 }: Surroundings,
   { waits }: Readonly<StartProgress>,
 ): StartPlan | undefined {
+  const { forceToken, forceOnce, ranWithoutForce } = directory;
+  const isLeftOver = ranWithoutForce === false && forceOnce !== 'current' && peers.length > 0;
+  const forceRefusal = directory.forceRefusal ?? (isLeftOver ? 'overtaken' : undefined);
   if (forceRefusal === undefined) return undefined;
   const instead = `If the others are lost for good, set --force-new-cluster-once=${forceToken}`;
-  const reason = `this member is not forced, because its cluster had gone on at an earlier start with the same setting`;
+  const reason = `this member is not forced, because its cluster has gone on since an earlier start with the same setting`;
   if (forceRefusal === 'overtaken' && !isForced)
     return { kind: 'restart', reason: `${reason}. ${instead}`, isAlarming: true };
   const waysOn = `To go on with the others, remove --force-new-cluster. ${instead}`;
@@ -420,7 +431,7 @@ export function asksFirst(
 ): boolean {
   if (flags.autoReplace && flags.initialNames.length > 1) return true;
   if (knownClusterIds.length > 0) return true;
-  return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
+  return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup !== 'none');
 }
 
 /**
@@ -484,9 +495,11 @@ function planWithoutData(
     const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
     return waitForMembers(`${reason}: only one of them may bootstrap the cluster`, ...overrides);
   }
-  if (backupProblem !== '') {
-    return wait(`${WAITS_FOR} the list of members in the backup: ${backupProblem}`, ...overrides);
-  }
+  if (backupProblem !== '')
+    return wait(
+      `${WAITS_FOR} --backup-url, which may have its data: ${backupProblem}`,
+      'give-up-saved',
+    );
   if (isAlone && peers.length === 0 && witnessed.length > 0) {
     return waitForMembers(
       `${WAITS_FOR} ${witnessed.join(', ')}, whom the witness lists; if that member is lost for ` +
@@ -494,16 +507,38 @@ function planWithoutData(
       'replace',
     );
   }
-  if (!asks) return bootstrapEmpty(surroundings);
-  return withSnapshot(planAgreement(flags, surroundings, progress.origin), surroundings);
+  const plan = asks ? planAgreement(flags, surroundings, progress.origin) : BOOTSTRAP_EMPTY;
+  return unlessDataIsSeen(withSnapshot(plan, surroundings), surroundings);
 }
 
-function withSnapshot(plan: StartPlan, { snapshot }: Surroundings): StartPlan {
-  if (snapshot === undefined || plan.kind !== 'restore') return plan;
-  const { url, obstacle } = snapshot;
-  const reason = `${plan.reason}, and --initial-restore-url names the snapshot ${url}`;
-  if (obstacle !== '') return refuse(`${reason}, but ${obstacle}`);
+function withSnapshot(plan: StartPlan, { snapshotUrl }: Surroundings): StartPlan {
+  if (snapshotUrl === undefined || plan.kind !== 'restore') return plan;
+  const reason = `${plan.reason}, and --initial-restore-url names the snapshot ${snapshotUrl}`;
   return { ...plan, kind: 'restore-snapshot', reason };
+}
+
+/** A member that can see its own data begins neither empty nor with older data. */
+function unlessDataIsSeen(
+  plan: StartPlan,
+  { peers, savedWrites, unusedRestores = [] }: Surroundings,
+): StartPlan {
+  const isEmpty = plan.kind === 'found' || plan.kind === 'offer-empty';
+  if (!isEmpty && plan.kind !== 'restore' && plan.kind !== 'restore-snapshot') return plan;
+  // The other members need this one's answer, to come to the same advice.
+  const hold = peers.length > 0 ? wait : refuse;
+  if (isEmpty && unusedRestores.length > 0) {
+    const reason = `this member has no data, but ${unusedRestores.join(' and ')} was restored for it`;
+    return hold(reason, 'use-restored');
+  }
+  if (savedWrites === undefined || (savedWrites === 'restored' && !isEmpty)) return plan;
+  const instead = isEmpty
+    ? 'it does not begin empty'
+    : '--initial-restore-url, which lacks that, is not restored';
+  return hold(
+    `this member has no data, but --backup-url has data of its cluster, so ${instead}`,
+    'restore-saved',
+    'give-up-saved',
+  );
 }
 
 const WAITS_FOR = 'this member has no data, and waits for';
@@ -525,11 +560,11 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   const initial = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
   const behind = initial.filter(({ origin }) => origin === '' || origin !== prepared);
   if (prepared !== '' && behind.length === 0) {
-    if (prepared === EMPTY_ORIGIN) return bootstrapEmpty(surroundings);
+    if (prepared === EMPTY_ORIGIN) return BOOTSTRAP_EMPTY;
     const data = plainOrigin(prepared);
     const restored = { reason: `all initial members have restored ${data}` };
     if (data === prepared) return { kind: 'found-restored', ...restored };
-    const plan = data === EMPTY_ORIGIN ? bootstrapEmpty(surroundings) : restored;
+    const plan = data === EMPTY_ORIGIN ? BOOTSTRAP_EMPTY : restored;
     return { ...plan, kind: 'found-closed', reason: `${plan.reason}; authentication is on` };
   }
   const lead =
@@ -564,20 +599,4 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   if (flags.hasRestoreUrl)
     return { kind: 'restore', origin, reason: `${name} has restored ${origin}` };
   return hindered('restores a backup: set --initial-restore-url here, too');
-}
-
-/**
- * Earlier data at `--backup-url` causes only a warning. Operators reuse the URL for new clusters,
- * and a member must be able to start without its backup.
- */
-function bootstrapEmpty({ backup }: Surroundings): StartPlan {
-  const reason = 'no member is known to have data, so the cluster starts without keys';
-  if (backup === 'none') return { kind: 'found', reason };
-  const doubt = backup === 'saved' ? 'has earlier data of it' : 'cannot be read';
-  return {
-    kind: 'found',
-    reason: `${reason}, although --backup-url ${doubt}`,
-    isAlarming: true,
-    remedies: backup === 'saved' ? ['restore-all'] : [],
-  };
 }

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import {
-  BackupError,
   type BackupFile,
   type BackupStorage,
   farthest,
@@ -31,6 +30,7 @@ import {
   isForcedRemoval,
   type MemberAddress,
 } from '../server/state/log-membership.js';
+import { RESTORE_KEY } from '../server/state/state.js';
 import { timelineOfEntry } from '../server/state/timeline-entry.js';
 import { Bucket } from '../storage/backend/index.js';
 import { BoltFile } from '../storage/bolt/index.js';
@@ -54,6 +54,17 @@ type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
 interface SavedState {
   readonly members: SavedMember[];
   readonly record?: TimelineRecord | undefined;
+  /** The revision with which its cluster began, if that was restored. */
+  readonly restoredRevision?: number | undefined;
+}
+
+interface FoundClusters {
+  /** The id of the newest one with a member at this one's address. */
+  readonly atAddress?: string;
+  /** Without that, the newest one with this member's token and name. Its machine may have had another address. */
+  readonly namesake?: string | undefined;
+  /** One that may have this member, but is encrypted with another key. */
+  readonly locked?: string | undefined;
 }
 
 interface Dependencies {
@@ -63,9 +74,8 @@ interface Dependencies {
 }
 
 /**
- * Returns the id of the most recently backed-up cluster with a member at this one's address;
- * undefined if there is none, or it is the cluster of the flags. The flags give another id after
- * `kubeadm upgrade`, or after a restore with other flags.
+ * Looks for this member in the backed-up clusters that are newer than the one of its flags. The flags
+ * give another id after `kubeadm upgrade`, or after a restore with other flags.
  * @throws BackupError, or the error of the disk or storage
  */
 export async function findSavedCluster(
@@ -74,8 +84,7 @@ export async function findSavedCluster(
   options: AddressOptions,
   scratchDirectory: string,
   dependencies: Dependencies,
-  patienceMs = Number.POSITIVE_INFINITY,
-): Promise<string | undefined> {
+): Promise<FoundClusters> {
   const { clusterId, memberId, members: initial } = initialClusterOf(options);
   const ownUrls = initial.find(({ id }) => id === memberId)?.peerUrls ?? [];
   const isHere = ({ peerUrls }: SavedMember): boolean =>
@@ -92,9 +101,11 @@ export async function findSavedCluster(
   );
   const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
   const ownEndMs = endsMs.get(formatId(clusterId));
-  const endMs = dependencies.clock.nowMs() + patienceMs;
+  const token = options.initialClusterToken;
+  let namesake: string | undefined;
+  let locked: string | undefined;
   for (const [cluster] of newestFirst) {
-    if (cluster === formatId(clusterId)) return undefined;
+    if (cluster === formatId(clusterId)) break;
     // Unrelated clusters may use the same URLs. So if the cluster of our flags has a backup, only a
     // later restore can have replaced it.
     const [first] = timelines.filter((each) => each.cluster === cluster);
@@ -106,7 +117,6 @@ export async function findSavedCluster(
       .filter((each) => each.cluster === cluster)
       .slice(-MAX_SEARCHED_TIMELINES);
     for (const timeline of searched.toReversed()) {
-      if (dependencies.clock.nowMs() > endMs) throw new BackupError('the search takes too long');
       dependencies.logger.info('looking for this member in the backup', {
         cluster,
         history: timeline.name,
@@ -120,20 +130,22 @@ export async function findSavedCluster(
         true,
       ).catch((error: unknown): SavedState => {
         if (!(error instanceof WrongKeyError)) throw error;
+        if (mayHaveToken(token, undefined, BigInt(`0x${cluster}`), [])) locked ??= cluster;
         return { members: [] };
       });
-      if (isRestored && members.some(hasPublishedHere)) return cluster;
-      const token = options.initialClusterToken;
+      if (isRestored && members.some(hasPublishedHere)) return { atAddress: cluster };
       const isOfToken = mayHaveToken(
         token,
         isTokenOf(record, token),
         BigInt(`0x${cluster}`),
         members,
       );
-      if (isOfToken && members.some(isHere)) return cluster;
+      if (isOfToken && members.some(isHere)) return { atAddress: cluster };
+      if (record?.token === token && members.some(({ name }) => name === options.name))
+        namesake ??= cluster;
     }
   }
-  return undefined;
+  return { namesake, locked };
 }
 
 /**
@@ -228,7 +240,8 @@ function membersAfter(before: readonly SavedMember[], entries: readonly Entry[])
   }));
 }
 
-async function stateOfFullBackup(
+/** @throws DamageError */
+export async function stateOfFullBackup(
   storage: BackupStorage,
   full: BackupFile,
   scratchDirectory: string,
@@ -244,11 +257,14 @@ async function stateOfFullBackup(
       for (const [, value] of batch) members.push(decodeMember(value.toString()));
     }
     let record: TimelineRecord | undefined;
+    let restoredRevision: number | undefined;
     for await (const batch of buckets.find(({ name }) => name === Bucket.cluster)?.scan() ?? []) {
-      for (const [key, value] of batch)
+      for (const [key, value] of batch) {
         if (key.equals(TIMELINE_KEY)) record = parseTimeline(JSON.parse(value.toString()));
+        if (key.equals(RESTORE_KEY)) restoredRevision = Number(value.toString());
+      }
     }
-    return { members, record };
+    return { members, record, restoredRevision };
   } finally {
     await file.close();
     await disk.removeTree(scratchDirectory);

@@ -16,7 +16,7 @@ export interface SavedTimeline {
    * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
    * every start rewrites the file. An etcd would leave it as it is, so a take-over resets it.
    */
-  readonly ranWithoutForce?: boolean;
+  readonly ranWithoutForce?: boolean | undefined;
 }
 
 type Dependencies = Pick<Start, 'disk' | 'layout' | 'logger' | 'flags'>;
@@ -35,7 +35,7 @@ export async function readTimelineFile({
       ? {
           timeline: parseTimeline(timeline),
           restoredRevision,
-          ranWithoutForce: ranWithoutForce === true,
+          ranWithoutForce: typeof ranWithoutForce === 'boolean' ? ranWithoutForce : undefined,
         }
       : undefined;
   } catch {

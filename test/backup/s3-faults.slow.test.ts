@@ -207,8 +207,8 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
     t.test('the region of the bucket is named', async (t) => {
       const relay = await startRelay(t, direct);
       const moved = s3Error(301, 'PermanentRedirect');
-      relay.misbehave = () => ({ ...moved, headers: { 'x-amz-bucket-region': 'eu-west-3' } });
       const member = await start(t, 's3://backups/region', relay.variables);
+      relay.misbehave = () => ({ ...moved, headers: { 'x-amz-bucket-region': 'eu-west-3' } });
       await untilHealth(member, /301 PermanentRedirect.*set AWS_REGION=eu-west-3/);
       relay.misbehave = () =>
         s3Error(400, 'AuthorizationHeaderMalformed', '<Region>sa-east-1</Region>');

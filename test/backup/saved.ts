@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Chain, chainsOf, openStorage, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
@@ -33,6 +33,14 @@ export async function untilSaved(
       );
     });
   });
+}
+
+/** The stopped member loses its data, begins empty without its backup, and then gets that again. */
+export async function comeBackEmpty(member: Member): Promise<void> {
+  rmSync(member.dataDirectory, { recursive: true });
+  await member.start('--backup-url=');
+  await member.stop();
+  await member.start();
 }
 
 /** Waits until the backup's line of `/readyz?verbose` matches. */

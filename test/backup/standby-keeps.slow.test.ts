@@ -22,7 +22,7 @@ import { nodeDisk } from '../../src/storage/disk.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
-import { connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
+import { comeBackEmpty, connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
 
 const BOOTSTRAP = {
   name: 'a',
@@ -82,8 +82,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     await standbyOf(t, dir),
     await standbyOf(t, wiped),
   ];
-  rmSync(member.dataDirectory, { recursive: true });
-  await member.start();
+  await comeBackEmpty(member);
   lives++;
   await untilHealth(member, /backup warning.*run: etcdutl backup accept/);
   await write('new');

@@ -58,7 +58,7 @@ export interface World {
   readonly bucket?: SimBucket | undefined;
   /** The bucket is also the `--initial-restore-url`, which is optional. */
   readonly restoresAtFirst?: boolean;
-  /** Backup and witness always answer a lone initial member without data, which would found an empty cluster otherwise. */
+  /** The witness always answers a lone initial member without data, which would found an empty cluster otherwise. */
   readonly sparesLoneInitialMembers?: boolean;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
@@ -89,6 +89,8 @@ export class SimMachine {
   hasServed = false;
   /** Whether its next start names the witness, if the world has one. */
   hasWitness = true;
+  /** The `--initial-restore-at` of its next start. */
+  restoreUnixMs: number | undefined;
   /** Whether its next start has a quota of memory that is used up. */
   isShortOfMemory = false;
   /** The flags of a machine that has moved. They outlast its disk. */
@@ -283,7 +285,7 @@ export class SimMachine {
       this.#snapshotRestorer(options, tools) ??
       (bucket && restoresAtFirst
         ? new InitialRestore(
-            { ...options, cluster: '', unixMs: undefined, isOptional: true },
+            { ...options, cluster: '', unixMs: this.restoreUnixMs, isOptional: true },
             { ...tools, storage: bucket.storageFor(life), hiddenStorage: HIDDEN_STORAGE },
           )
         : this.#options.restorerOf?.(tools.disk, life));
@@ -296,7 +298,7 @@ export class SimMachine {
       ...tools,
       network,
       ...(restorer && { restorer }),
-      ...(bucket && { backup: bucket.storageFor(life, isSpared) }),
+      ...(bucket && { backup: bucket.storageFor(life) }),
       witness: records && { url: 's3://bucket/witness', records },
       random: seededRandom(dice.below(2 ** 32)),
       peerAnswers: new BlankPeerHandler((handler) => network.serve(handler)),
@@ -309,10 +311,9 @@ export class SimMachine {
     if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup))
       return undefined;
     const storage = { ...HIDDEN_STORAGE, url: pathToFileURL(SNAPSHOT_FILE).href };
-    const ownBackups = bucket ? [bucket.storageFor(tools.clock)] : [];
     return new InitialSnapshot(
       { ...options, cluster: '', unixMs: undefined, isOptional: false },
-      { ...tools, storage, hiddenStorage: storage, file: SNAPSHOT_FILE, ownBackups },
+      { ...tools, storage, hiddenStorage: storage, file: SNAPSHOT_FILE },
     );
   }
 

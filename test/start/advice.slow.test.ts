@@ -7,7 +7,7 @@ import { checkRestoreTargets } from '../../src/recovery/directory/new-member.js'
 import { replaceAdvice } from '../../src/start/advice.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { syncMarkPath } from '../../src/storage/wal/index.js';
-import { connect, untilHealth, untilSaved } from '../backup/saved.js';
+import { comeBackEmpty, connect, untilHealth, untilSaved } from '../backup/saved.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
@@ -113,8 +113,7 @@ for (const isUnrelated of [false, true]) {
     await save();
     if (isUnrelated) {
       await member.stop();
-      rmSync(member.dataDirectory, { recursive: true });
-      await member.start();
+      await comeBackEmpty(member);
       await connect(context, member).put('other', '');
       await save();
     }

@@ -170,7 +170,7 @@ test("the snapshot does not win over the cluster's backup, unless the token is n
     await cluster.run(10_000);
     assert.ok(!isServing(cluster));
   }
-  assert.match(String(cluster.a.failure), /with --initial-restore-url=s3:\/\/bucket\/backup;/);
+  assert.match(cluster.log.join(), /with --initial-restore-url=s3:\/\/bucket\/backup and no other/);
   for (const machine of cluster.machines) machine.configure({ initialClusterToken: 'new' });
   await restart(cluster);
   assert.deepEqual(await cluster.keysAt(cluster.a), [SNAPSHOT_KEY]);

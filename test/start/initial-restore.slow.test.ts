@@ -17,7 +17,7 @@ const readyTimeoutMs = 120_000;
 /** Lets a new cluster save these keys. Returns its id, and the time of each write in the backup. */
 async function save(t: Cleanup, url: string, keys: readonly string[], keyFile = '') {
   const flags = [`--backup-url=${url}`, `--backup-encryption-key-file=${keyFile}`];
-  const member = await startMember(t, { flags, readyTimeoutMs });
+  const member = await startMember(t, { name: `saves-${keys[0]}`, flags, readyTimeoutMs });
   const client = new EtcdClient(member.clientAddress);
   const place = await openStorage(url, {}, keyFile === '' ? undefined : await readKey(keyFile));
   const cluster = (await client.range('')).header?.clusterId.toString(16) ?? '';

@@ -71,16 +71,19 @@ test('the command and the member notice a restore in or beside the data director
   assert.deepEqual(await unusedFor(member, true), [], 'a later restore has found its place');
 });
 
-test('a member that starts empty below a restore reports it', async (context) => {
-  const { root, parent, member, ask, restore } = await saved(context);
+test('a member does not start empty below a restore, and the printed command lets it serve that', async (context) => {
+  const { root, parent, member, restore, keys } = await saved(context);
   await member.stop();
   renameSync(join(member.dataDirectory, 'member'), join(member.dataDirectory, 'member.old'));
   const refused = await restore(parent);
   assert.deepEqual([refused.exitCode, refused.warned], [1, [member.dataDirectory]]);
   renameSync(member.dataDirectory, join(root, 'old'));
   assert.equal((await restore(parent)).exitCode, 0);
+  await assert.rejects(member.start(), /etcd was restored for it/);
+  const command = /or run: (mv [^;]*)/.exec(member.output)?.[1] ?? assert.fail();
+  assert.equal((await runCommand('sh', ['-c', command])).exitCode, 0);
   await member.start();
-  await untilPrinted(/restore_unused/, () => ask('status'));
+  assert.equal(await keys(), 'saved');
 });
 
 test('the directories of other members cause no alarm', async (context) => {

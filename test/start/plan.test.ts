@@ -300,7 +300,7 @@ function planBlank(given: Case, name: string, initialNames: string[]): StartPlan
       around: {
         peers: [...peer(otherName, other), ...peer('z', later, 'backup')],
         backup: (backup === 'stuck' ? 'saved' : backup) as Surroundings['backup'],
-        backupProblem: backup === 'stuck' ? 'no answer' : '',
+        backupProblem: backup === 'stuck' || backup === 'unreadable' ? 'no answer' : '',
         allowsEmpty: restore !== 'yes',
         witnessed: given.witnessed === 'yes' ? ['2a'] : [],
       },
@@ -320,9 +320,9 @@ test('a member without data whose flags name nobody else', () => {
      later=running                      → wait
      begun=yes                          → refuse
      later=silent                       → wait
-     backup=stuck                       → wait
+     backup=stuck|unreadable            → wait
      later=- witnessed=yes              → wait
-     restore=no backup=none|unreadable  → found
+     restore=no backup=none             → found
      prepared=empty                     → found
      prepared=x                         → found-restored
      restore=yes                        → restore
@@ -343,8 +343,8 @@ test('a member without data beside another initial member', () => {
      existing=yes                                                     → wait
      other=silent|running                                             → wait
      later=silent|running                                             → wait
-     backup=stuck                                                     → wait
-     replace=no restore=no backup=none|unreadable                     → found
+     backup=stuck|unreadable                                          → wait
+     replace=no restore=no backup=none                                → found
      prepared=empty other=prepared:empty|founded:empty                → found
      prepared=x other=prepared:x|founded:x                            → found-restored
      other=founded:empty restore=no|optional                          → offer-empty
@@ -365,25 +365,69 @@ test('initial members with a root password or a snapshot file', () => {
     { password: EITHER, file: 'no yes outdated', lead: origins, prepared: EITHER },
     `prepared=yes lead=closed_empty|closed_x  → found-closed
      prepared=yes lead=x                      → found-restored
+     file=outdated                            → wait
      prepared=yes                             → found
      password=yes lead=empty|x                → wait
      password=no lead=closed_empty|closed_x   → wait
      file=no lead=empty|closed_empty          → offer-empty
      file=yes lead=x|closed_x                 → restore-snapshot
-     file=outdated lead=x|closed_x            → refuse
                                               → wait`,
     ({ password, file, lead = '', prepared }) => {
       const origin = lead.replace('_', ' ');
       const hasRestoreUrl = file !== 'no';
-      const snapshot = { url: '', obstacle: file === 'outdated' ? 'old' : '' };
+      const savedWrites = file === 'outdated' ? 'lost' : undefined;
       return plan(
         { kind: 'blank' },
         {
           flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'yes' },
-          around: { peers: peer('a', `prepared:${origin}`), allowsEmpty: !hasRestoreUrl, snapshot },
+          around: {
+            peers: peer('a', `prepared:${origin}`),
+            allowsEmpty: !hasRestoreUrl,
+            snapshotUrl: '',
+            savedWrites,
+          },
           progress: { origin: prepared === 'yes' ? origin : '' },
         },
       );
+    },
+  );
+});
+
+test('a member that sees its own data begins neither empty nor with older data', () => {
+  check(
+    {
+      source: 'none backup file',
+      saved: '- restored lost',
+      beside: EITHER,
+      others: 'none blank running',
+    },
+    `others=running                   → rejoin
+     source=backup saved=-|restored   → restore
+     source=file saved=-|restored     → restore-snapshot
+     saved=- beside=no                → offer-empty
+     others=none                      → refuse
+                                      → wait`,
+    ({ source, saved, beside, others }) => {
+      const made = plan(
+        { kind: 'blank' },
+        {
+          flags: {
+            name: 'a',
+            initialNames: others === 'none' ? ['a'] : ['a', 'b'],
+            hasRestoreUrl: source !== 'none',
+          },
+          around: {
+            peers: others === 'none' ? [] : peer('b', others),
+            backup: 'saved',
+            savedWrites: saved === '-' ? undefined : (saved as Surroundings['savedWrites']),
+            unusedRestores: beside === 'yes' ? ['restored'] : [],
+            allowsEmpty: source === 'none',
+            snapshotUrl: source === 'file' ? 'file.db' : undefined,
+          },
+        },
+      );
+      if (['refuse', 'wait'].includes(made.kind)) assert.ok(made.remedies?.length);
+      return made;
     },
   );
 });

@@ -138,6 +138,21 @@ for (const [absence, begin] of Object.entries(ABSENCES)) {
     await assertWaitsOrExits(cluster, a, 20);
     assert.deepEqual(await cluster.keysAt(b), ['kept', 'new']);
   });
+
+  test(`… nor if ${absence} comes before any start has refused it`, async () => {
+    const cluster = await grownAfterForce();
+    const { a, b, c } = cluster;
+    await cluster.put('new', b);
+    a.kill();
+    begin(cluster);
+    await assertWaitsOrExits(cluster, a, 100);
+    assert.match(cluster.log.join(), /remove --force-new-cluster.*--force-new-cluster-once=/);
+    cluster.network.healAll();
+    a.kill();
+    a.configure({ forceNewCluster: false });
+    await start(cluster, a, b, c);
+    assert.deepEqual(await cluster.keysAt(a), ['kept', 'new']);
+  });
 }
 
 test('… nor when the member starts again after a full disk, while the others are away', async () => {

@@ -100,12 +100,15 @@ export class Member {
     return this.outputLines.join('\n');
   }
 
-  /** Starts the process and waits until it says that it serves. Throws with its output otherwise. */
-  async start(): Promise<void> {
+  /**
+   * Starts the process and waits until it says that it serves. Throws with its output otherwise.
+   * `flags` are only for this run, and override the member's own.
+   */
+  async start(...flags: string[]): Promise<void> {
     if (this.isRunning) throw new Error(`${this.name} runs already`);
     const child = spawn(
       this.program.command,
-      [...this.program.leadingArguments, ...this.arguments()],
+      [...this.program.leadingArguments, ...this.arguments(), ...flags],
       {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { ...environmentWithoutEtcd(), ...this.environment },

@@ -1,6 +1,6 @@
 /**
- * A restore succeeds in any empty directory, also in one beside the member's own. The member then
- * serves its old data, or none. The command and the member both look for that, and only warn.
+ * A restore succeeds in any empty directory, also in one beside the member's own. The command warns of
+ * that. A member with data goes on and reports it, and one without data does not begin empty.
  */
 import { basename, dirname, join, resolve } from 'node:path';
 import {

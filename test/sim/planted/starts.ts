@@ -41,7 +41,7 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     },
   },
   'the snapshot file of the first start wins over the backup': {
-    plant: instead(InitialSnapshot.prototype, 'snapshotFacts', { value: async () => undefined }),
+    plant: instead(InitialSnapshot.prototype, 'covers', { value: async () => true }),
     bias: {
       hasDisasters: true,
       members: 1,

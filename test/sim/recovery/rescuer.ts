@@ -276,7 +276,14 @@ export class Rescuer {
     survivor.configure({ forceNewCluster: true });
     survivor.enable();
     try {
-      await this.#until(() => survivor.service !== undefined);
+      await this.#until(() => survivor.service !== undefined || survivor.asksForHelp);
+      if (survivor.service === undefined) {
+        // It has run with the flag before, and takes it for a leftover. It prints this way on.
+        survivor.configure({ forceNewClusterOnce: end.occasion });
+        survivor.disable();
+        survivor.enable();
+        await this.#until(() => survivor.service !== undefined);
+      }
     } finally {
       // Its process keeps the flag.
       survivor.configure({ forceNewCluster: false });
