@@ -52,13 +52,25 @@ export type Occupant = (typeof OCCUPANTS)[number];
 const ADDITIONS = ['add a voter', 'add a learner'] as const;
 const REPETITIONS = ['restore the leader twice', 'restore a follower twice'] as const;
 
+const REFUSALS = [
+  'begin anew beside the backup',
+  'lose all while the backup is away',
+  'restore into the wrong directory',
+  'leave the time of a restore in place',
+  'rehearse',
+  'rehearse while the cluster is down',
+] as const;
+export type Refusal = (typeof REFUSALS)[number];
+export const isRefusal = (recipe: string): recipe is Refusal =>
+  REFUSALS.some((each) => each === recipe);
+
 export interface Disaster {
   readonly fates: readonly Fate[];
   /**
    * - `go on`: with the quorum, or else with the best survivor, or else with the backup.
    * - `begin again`: the operator has wiped the machines, and wants the empty cluster.
    * - `test restore`: the machine that loses its disk gets a restore, which is forgotten. Then the power fails.
-   * - Additions and repetitions are in `mishaps.ts`.
+   * - Additions and repetitions are in `mishaps.ts`, refusals in `refusals.ts`.
    */
   readonly recipe:
     | 'go on'
@@ -67,7 +79,8 @@ export interface Disaster {
     | 'test restore'
     | 'test restore of a copy'
     | (typeof ADDITIONS)[number]
-    | (typeof REPETITIONS)[number];
+    | (typeof REPETITIONS)[number]
+    | Refusal;
   /** What runs on the machine that is added. */
   readonly occupant?: Occupant;
   /**
@@ -281,12 +294,24 @@ const unseenReturns = (deployment: Deployment): Story[] =>
     })),
   );
 
+/** The chart restores by itself, so it has other refusals than the rest. */
+function refusals(deployment: Deployment): Story[] {
+  const skipped = deployment === 'chart' ? /^(begin anew|restore into)/ : /^leave the time/;
+  return REFUSALS.filter((recipe) => !skipped.test(recipe)).map((recipe) => ({
+    deployment,
+    hasBackup: true,
+    hasLearner: deployment.endsWith('learner'),
+    disasters: [{ fates: allUp(deployment), recipe }],
+  }));
+}
+
 const STORIES: readonly Story[] = [
   ...(['kubeadm init', 'kubeadm join', 'unit'] as const).flatMap(additions),
   ...(['kubeadm join', 'unit', 'chart'] as const).flatMap(repetitions),
   ...REVERTS,
   ...(['kubeadm upgrade', 'unit', 'chart'] as const).flatMap(staggeredCopies),
   ...(['kubeadm join', 'unit'] as const).flatMap(unseenReturns),
+  ...DEPLOYMENTS.flatMap(refusals),
 ];
 
 function casesOf(story: Story, number: number): Case[] {

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { SingleWriter } from '../../../src/backup/single-writer.js';
 import { type Logger, silentLogger } from '../../../src/base/logger.js';
 import { BlankPeerHandler } from '../../../src/http/index.js';
 import type { Message } from '../../../src/raft/index.js';
 import { BootstrapError } from '../../../src/server/errors.js';
+import { OwnBackupSearch } from '../../../src/start/own-backup.js';
 import type { KnownPeer } from '../../../src/start/peer-timelines.js';
 import { StopReasons } from '../../../src/start/stop-reasons.js';
 import { TimelineGuard } from '../../../src/start/timeline-guard.js';
@@ -160,6 +162,16 @@ const PLANTED: Readonly<Record<string, Bug>> = {
     cases: /kept up, kept up.*copied before it grew/,
     verdict: /had to stop: old copy/,
     plant: takingCallersFor('candidates'),
+  },
+  'a member that overlooks the writes in its backup begins empty': {
+    cases: /^kubeadm init.*begin anew beside the backup/,
+    verdict: /serves the bootstrap at \d+, which nobody has asked for/,
+    plant: instead(OwnBackupSearch.prototype, 'readData', { value: async () => undefined }),
+  },
+  'a copy that does not ask saves beside its original': {
+    cases: /^kubeadm init.*rehearse,/,
+    verdict: /whether the copy has saved/,
+    plant: instead(SingleWriter.prototype, 'mayBegin', { value: async () => true }),
   },
 };
 

@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import type { SimDisk } from '../disk.js';
 import type { SimMachine } from '../member.js';
 import { hasKey, type Timeline } from './books.js';
-import type { Disaster, Fate } from './cases.js';
+import { type Disaster, type Fate, isRefusal } from './cases.js';
 import { Mishaps } from './mishaps.js';
 import { isAt } from './recipes.js';
+import { Refusals } from './refusals.js';
 import { leaveAlone, limitWrites, type Stage, untilHealthy } from './stage.js';
 
 /** Long enough for two restarts of the others, and an election among them. */
@@ -32,7 +33,11 @@ export class Emergency {
     if (occupant) await mishaps.addOccupied(occupant, recipe === 'add a learner');
     else if (recipe.endsWith('twice'))
       await mishaps.restoreTwice(recipe === 'restore the leader twice');
-    else await this.#strikeAndRecover();
+    else if (isRefusal(recipe)) {
+      await new Refusals(this.#disaster, this.#stage).play(recipe);
+      clients.writesOn = () => true;
+      await this.#complete(await this.#untilServing());
+    } else await this.#strikeAndRecover();
     clients.writesOn = () => true;
     await untilHealthy(this.#stage);
     books.mayBootstrap.clear();
@@ -101,17 +106,10 @@ export class Emergency {
     if (lateMs !== undefined) await this.#returnSoon(lateMs);
   }
 
-  /**
-   * Undecidable: these machines start without data while no member with data runs, and there is no
-   * backup. With one, only all initial members together begin empty, which is how people begin anew.
-   */
+  /** Undecidable: these machines start without data while no member with data runs, and there is no backup. */
   #excuseEmpty(machines: readonly SimMachine[]): void {
     const { site, books } = this.#stage;
-    const beginsAnew =
-      site.founders.every((each) => machines.includes(each)) &&
-      site.voters.every((each) => site.founders.includes(each));
-    if (site.bucket === undefined || beginsAnew)
-      for (const machine of machines) books.mayBootstrap.add(machine);
+    if (site.bucket === undefined) for (const machine of machines) books.mayBootstrap.add(machine);
   }
 
   async #returnSoon(lateMs: number): Promise<void> {
@@ -149,7 +147,7 @@ export class Emergency {
 
   /** Returns a machine that serves the data with which the cluster goes on. */
   async #recover(): Promise<SimMachine> {
-    const { site, books, clients, recipes } = this.#stage;
+    const { site, recipes } = this.#stage;
     const { recipe } = this.#disaster;
     const hasSurvivor = (): boolean => this.#survivors.length > 0;
     if (recipe === 'restore' ? site.reached.length === 0 : recipe === 'go on' && !hasSurvivor())
@@ -159,6 +157,11 @@ export class Emergency {
     else if (site.deployment === 'chart') await this.#deleteAllClaims();
     else if (site.bucket === undefined) await recipes.beginEmpty(site.machines);
     else await recipes.restore(site.bucket);
+    return await this.#untilServing();
+  }
+
+  async #untilServing(): Promise<SimMachine> {
+    const { site, books, clients } = this.#stage;
     let found: SimMachine | undefined;
     await site.insist('nobody serves', async () => {
       for (const machine of books.machinesOf(books.wanted)) {

@@ -1,6 +1,7 @@
 /** The steps of docs/emergencies*.md, and of the chart's README. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { acceptTimeline, readCatalog } from '../../../src/backup/index.js';
 import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../../src/base/layout.js';
 import { formatId } from '../../../src/membership/index.js';
 import { Cluster } from '../../../src/proto/generated/etcdserverpb.js';
@@ -163,6 +164,22 @@ export class Recipes {
     for (const machine of machines)
       await this.#step(`starts ${machine.name}`, () => machine.enable());
     return timeline;
+  }
+
+  /** Runs the `backup accept` that the finding `backup_conflict` prints, if it prints one. */
+  async followAdvice(conflict: string): Promise<void> {
+    const { bucket, machines } = this.#site;
+    const [command, name] = /etcdutl backup accept \S+ --history=(\S+)$/.exec(conflict) ?? [];
+    if (bucket === undefined || command === undefined) return;
+    bucket.chosenCluster = formatId(this.#books.wanted?.clusterId ?? 0n);
+    const accept = () =>
+      machines[0]?.runCommand('backup restore', async ({ clock }) => {
+        const storage = bucket.storageFor(clock);
+        const timelines = await readCatalog(storage, clock);
+        const named = timelines.find((each) => each.name === name) ?? assert.fail(name);
+        await acceptTimeline(named, timelines, () => storage);
+      });
+    await this.#step(`runs ${command}`, accept);
   }
 
   /** The chart's pods get new volumes, on other nodes if theirs are out of reach. */

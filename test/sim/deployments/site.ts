@@ -45,6 +45,7 @@ export class Site {
   /** The machine that is added as a learner, and not promoted. */
   readonly learner: SimMachine | undefined;
   readonly bucket: SiteBucket | undefined;
+  readonly hasRandomClocks: boolean;
   readonly transcript: string[] = [];
   /** Some disk is an older copy, so its member may find that it lacks what it has acknowledged. */
   hasOlderCopy = false;
@@ -58,6 +59,7 @@ export class Site {
   readonly #witness: SimWitness | undefined;
   readonly #away = new Map<SimMachine, Disaster['absence']>();
   readonly #endedMs = new Map<SimMachine, number>();
+  readonly #reasons = new Map<SimMachine, unknown>();
   readonly #clockDice: Dice | undefined;
 
   constructor(played: Case, seed: number, { loggerOf, hasRandomClocks }: Settings) {
@@ -66,6 +68,7 @@ export class Site {
     const dice = new Dice(seed);
     this.dice = dice;
     if (hasRandomClocks) this.#clockDice = new Dice(`clocks ${seed}`);
+    this.hasRandomClocks = hasRandomClocks === true;
     this.deployment = deployment;
     this.#network = new SimNetwork(dice, scheduler);
     if (hasBackup) {
@@ -110,8 +113,10 @@ export class Site {
     const passOn =
       (level: 'info' | 'warn' | 'error'): Logger['info'] =>
       (message, fields) => {
-        if (message === 'start plan')
+        if (message === 'start plan') {
+          this.#reasons.set(machine, fields?.reason);
           for (const listener of this.planListeners) listener(machine, fields?.plan);
+        }
         logger[level](message, fields);
       };
     const overheard: Logger = {
@@ -122,6 +127,11 @@ export class Site {
       child: () => overheard,
     };
     return overheard;
+  }
+
+  /** What the operator finds at the end of a member's log. */
+  adviceAt(machine: SimMachine): string {
+    return String(machine.failure ?? this.#reasons.get(machine));
   }
 
   get isKubeadm(): boolean {

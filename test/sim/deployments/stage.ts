@@ -30,8 +30,8 @@ export function limitWrites({ writes }: Disaster, { books, clients }: Stage): vo
   clients.writesOn = (timeline) => ['both', old.has(timeline) ? 'old' : 'new'].includes(writes);
 }
 
-/** All machines are members of the wanted cluster, serve and are ready. They and the backup have its last write. */
-export async function untilHealthy({ site, books, clients }: Stage): Promise<void> {
+/** All machines are members of the wanted cluster, serve and are ready. They and the backup have its last write, which a restore would give. */
+export async function untilHealthy({ site, books, clients, recipes }: Stage): Promise<void> {
   const { machines, bucket } = site;
   for (const machine of machines) {
     await site.insist(`${machine.name} is not healthy`, async () => {
@@ -48,7 +48,12 @@ export async function untilHealthy({ site, books, clients }: Stage): Promise<voi
     });
   }
   const { key = '' } = books.wanted?.owed.at(-1) ?? {};
-  await site.insist('the last write does not get everywhere', () => {
+  await site.insist('the last write does not get everywhere', async () => {
+    const conflict = machines.map(({ backup }) => backup?.conflict).find(Boolean);
+    if (conflict !== undefined) {
+      await recipes.followAdvice(conflict);
+      throw new Error(conflict);
+    }
     return (
       machines.every((each) => hasKey(each, key)) &&
       (!bucket || (bucket.hasKey(key) && bucket.hasFullBackup))

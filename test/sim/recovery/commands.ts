@@ -24,11 +24,13 @@ function advisedBump(text: string): number | undefined {
 /** Restores the members of one cluster. The first one prints the options for the others. */
 export class Restore {
   readonly #bucket: SimBucket;
+  readonly #dataDir: string;
   #moment: Moment = {};
   #revisionBump: number | undefined;
 
-  constructor(bucket: SimBucket) {
+  constructor(bucket: SimBucket, dataDir = DATA_DIR) {
     this.#bucket = bucket;
+    this.#dataDir = dataDir;
   }
 
   /** One attempt. `flags` take the place of the machine's own. */
@@ -58,6 +60,7 @@ export class Restore {
         ...withOriginalUrls(machine.options),
         ...flags,
         ...TARGETS,
+        dataDir: this.#dataDir,
         ...choice,
         timelines,
         newestRevision,
