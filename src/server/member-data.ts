@@ -18,8 +18,8 @@ export interface MemberData {
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly disk: Disk;
-  /** An etcd has run here, and the operator has not given up the way back to it with `migrate --forget`. */
-  readonly mayReturnToEtcd: boolean;
+  /** The last entry of the etcd that has run here; undefined if none has, or after `migrate --forget`. */
+  readonly etcdIndex: number | undefined;
 }
 
 /** A member's log at the start, and the member's identity. */

@@ -170,7 +170,7 @@ export class KvorumServer {
     data: MemberData,
   ) {
     const { clock, logger, random, witness: place } = dependencies;
-    const { log, state, metrics, disk, mayReturnToEtcd } = data;
+    const { log, state, metrics, disk } = data;
     const { memberId, clusterId, wal } = log;
     const scope = new Scope(clock);
     this.options = options;
@@ -201,7 +201,7 @@ export class KvorumServer {
     const { driver, peers, ids, proposals, reads, timeouts } = this.raft;
     const requests = new OwnRequests({ proposals, auth: state.auth, logger });
     // Each service declares which of these it needs.
-    const tools = { scope, clock: scope, random, logger, metrics, disk, mayReturnToEtcd, wal };
+    const tools = { scope, clock: scope, random, logger, metrics, disk, wal };
     const raft = {
       driver,
       node: driver.node,
@@ -276,7 +276,10 @@ export class KvorumServer {
       membership,
       witness: this.witness,
     });
-    this.#versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
+    this.#versions = new VersionMonitor(
+      { localId, downgradeCheckTimeMs },
+      { ...core, member: this },
+    );
     this.downgrades = new Downgrades(core);
 
     this.maintenance = new Maintenance({ ...core, logger: this.logger });
@@ -452,12 +455,21 @@ export class KvorumServer {
   }
 
   /**
+   * It has taken over an etcd's data only recently, so the cluster keeps its version. That must end by itself:
+   * at version 3.4, new passwords are logged as plain text.
+   */
+  get mayReturnToEtcd(): boolean {
+    const { etcdIndex } = this.data;
+    return etcdIndex !== undefined && this.appliedIndex < etcdIndex + this.options.snapshotCount;
+  }
+
+  /**
    * The release that this member claims to run when others ask. If it may return to etcd, this is
    * the cluster's version, which no leader raises then.
    */
   get versionForPeers(): string {
     const { version } = this.cluster;
-    const isKept = this.data.mayReturnToEtcd && !this.downgrade.info.enabled;
+    const isKept = this.mayReturnToEtcd && !this.downgrade.info.enabled;
     return isKept && isDecided(version) ? version : reportedVersion(version);
   }
 

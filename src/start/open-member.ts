@@ -1,6 +1,7 @@
 import { eventFields } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import type { Cluster } from '../membership/index.js';
+import { readDatabasePosition } from '../recovery/migration/etcd-database.js';
 import { retiredDatabase } from '../recovery/migration/retire.js';
 import { BootstrapError, DataDirectoryError } from '../server/errors.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
@@ -135,7 +136,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       if (await disk.exists(path)) await disk.removeTree(path);
     }
     if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);
-    const mayReturnToEtcd = await disk.exists(retiredDatabase(snapDirectory));
+    const etcdPosition = await readDatabasePosition(disk, retiredDatabase(snapDirectory));
     const timelineFile = new TimelineFile(files, start);
     await timelineFile.save();
     files.passOnFailures();
@@ -153,7 +154,7 @@ async function finishOpening(files: OpenFiles, start: Start): Promise<OpenedMemb
       snapDirectory,
       walDirectory,
       disk,
-      mayReturnToEtcd,
+      etcdIndex: etcdPosition?.index,
       timelineFile,
     };
   } catch (error) {

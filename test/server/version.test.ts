@@ -69,8 +69,10 @@ function createMonitor(versions: readonly (string | undefined)[], clusterVersion
           downgrade.set(enabled, version);
         },
       },
-      get mayReturnToEtcd() {
-        return state.etcdMayReturn;
+      member: {
+        get mayReturnToEtcd() {
+          return state.etcdMayReturn;
+        },
       },
     },
   );

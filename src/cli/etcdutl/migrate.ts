@@ -125,7 +125,7 @@ export const migrate: Command<UtlContext> = {
     ),
     textOption('output-dir', '', 'where to write it; by default <data-dir>-for-etcd'),
     textOption('target-version', '', 'for a cluster of one member: the version of etcd, like 3.6'),
-    booleanOption('forget', "delete the old database of etcd, and let the cluster's version rise"),
+    booleanOption('forget', 'delete the old database of etcd'),
   ],
   async run(context, invocation) {
     const task = taskOf(invocation);

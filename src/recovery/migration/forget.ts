@@ -11,8 +11,7 @@ export interface Forgotten {
 }
 
 /**
- * Deletes the database of the etcd that ran here before. From its next start on, the member lets the cluster's
- * version rise.
+ * Deletes the database of the etcd that ran here before.
  *
  * @throws MigrationRefusedError if there is none, or if it may contain data that this member does not have
  */

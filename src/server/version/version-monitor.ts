@@ -31,7 +31,7 @@ export interface VersionMonitorDependencies {
   readonly downgrade: Pick<DowngradeState, 'info'>;
   readonly queries: VersionSource;
   readonly requests: Pick<OwnRequests, 'setClusterVersion' | 'setDowngrade'>;
-  readonly mayReturnToEtcd: boolean;
+  readonly member: { readonly mayReturnToEtcd: boolean };
 }
 
 /**
@@ -88,10 +88,10 @@ export class VersionMonitor {
   }
 
   async #update(): Promise<void> {
-    const { driver, cluster, downgrade, requests, mayReturnToEtcd } = this.#dependencies;
+    const { driver, cluster, downgrade, requests, member } = this.#dependencies;
     if (!driver.isLeader) return;
     // A cluster can go down only by one version, so a higher one would end the way back to an older etcd.
-    if (mayReturnToEtcd && isDecided(cluster.version) && !downgrade.info.enabled) return;
+    if (member.mayReturnToEtcd && isDecided(cluster.version) && !downgrade.info.enabled) return;
     if (this.#isSettled) return;
     const serverVersions = await this.#serverVersions();
     // Much may have changed while waiting for the members' responses.

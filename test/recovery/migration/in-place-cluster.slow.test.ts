@@ -205,8 +205,8 @@ for (const { name, program, skip } of etcdReleases()) {
   describe(`three members of ${name}`, { skip }, () => {
     it('change in place, there and back, under clients that write', async (test) => {
       if (program === undefined) return;
-      // The cluster keeps its version, however often the WAL is truncated.
-      const cluster = await WrittenCluster.start(test, program, '--snapshot-count=100');
+      // For so many writes, the cluster keeps its version.
+      const cluster = await WrittenCluster.start(test, program, '--snapshot-count=10000000');
       await cluster.change(serverUnderTest());
       await cluster.change(program, convert);
       await cluster.check();

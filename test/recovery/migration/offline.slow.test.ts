@@ -239,7 +239,7 @@ describe('the database that an etcd has left', () => {
     const mayReturn = async (): Promise<boolean> => {
       const data = await openMember(dataDir);
       await closeMember(data);
-      return data.mayReturnToEtcd;
+      return data.etcdIndex !== undefined;
     };
     assert.equal(await mayReturn(), true);
     const { path } = await forget(dataDir);

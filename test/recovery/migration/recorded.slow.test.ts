@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { Auth, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
+import { Auth, KV, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
+import { waitUntil } from '../../support/wait.js';
 import {
   clientOf,
   holdingsOf,
@@ -69,3 +70,15 @@ for (const release of RECORDED) {
     });
   });
 }
+
+it('the cluster leaves the version of etcd 3.4, which logs passwords as plain text, by itself', async (test) => {
+  const dataDirectory = join(temporaryDirectory(test), 'data');
+  unpackRecorded('3.4.23', dataDirectory);
+  const member = await startMember(test, { dataDirectory, flags: ['--snapshot-count=100'] });
+  const client = clientOf(test, member.clientAddress);
+  const version = async (): Promise<string> => (await fetch(`${member.peerUrl}/version`)).text();
+  assert.match(await version(), /"etcdcluster":"3.4.0"/);
+  for (let count = 0; count < 100; count++)
+    await client.call(KV.methods.put, { key: Buffer.from('k') });
+  await waitUntil('a higher version', async () => /"etcdcluster":"3.7.0"/.test(await version()));
+});
