@@ -126,7 +126,7 @@ export const CATALOG = {
   ),
   backup_conflict: critical(
     "A restore of the backup may not give this cluster's data",
-    'Give each cluster a --backup-url of its own, or see `etcdutl backup accept` in docs/backup.md.',
+    'Give each cluster a --backup-url of its own: docs/backup.md, "Two clusters at one URL".',
   ),
   backup_behind: critical(
     'The backup lacks writes that are older than a minute',
@@ -247,7 +247,7 @@ export const CATALOG = {
   ),
   would_create_cluster: notice(
     'If this member loses its data directory while no other member calls it, it creates a new, empty cluster',
-    'Set --initial-cluster-state=existing (under kubeadm also in `etcd.local.extraArgs` of the ConfigMap kubeadm-config). A --backup-url prevents it too, but only while the backup can be read.',
+    'Set --initial-cluster-state=existing (under kubeadm also in `etcd.local.extraArgs` of the ConfigMap kubeadm-config). A --backup-url prevents it too.',
   ),
 } as const;
 
