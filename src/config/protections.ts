@@ -120,6 +120,7 @@ export function takeBesideFile(
   { hasData, machine }: { readonly hasData: boolean; readonly machine: Machine },
 ): Unmet[] {
   const textOf = (flag: string): string => texts.get(flag) ?? environment[variableName(flag)] ?? '';
+  const key = file.values['backup-encryption-key-file'] || textOf('backup-encryption-key-file');
   return FLAG_NAMES.flatMap((flag): Unmet | [] => {
     const text = textOf(flag);
     if (text === '' || isSet(file.values, flag)) return [];
@@ -130,7 +131,7 @@ export function takeBesideFile(
       const { values } = file;
       try {
         file.set(flag, text);
-        if (!hasData || isUsable(values, flag, meantValue(text), machine)) return [];
+        if (!hasData || isUsable(values, flag, text, key, machine)) return [];
       } catch (error) {
         if (!(error instanceof FlagValueError || error instanceof StartError)) throw error;
       }
@@ -146,12 +147,22 @@ export function takeBesideFile(
 }
 
 /** @throws StartError for invalid settings of the backup */
-function isUsable(values: FlagValues, flag: FlagName, text: string, machine: Machine): boolean {
+function isUsable(
+  values: FlagValues,
+  flag: FlagName,
+  text: string,
+  key: string,
+  { isAccessible }: Machine,
+): boolean {
   backupConfig(values);
-  if (flag.endsWith('-url')) return /^(?:s3:\/\/.|file:\/\/\/)/.test(text);
-  if (flag.endsWith('-file')) return machine.isAccessible?.(text, constants.R_OK) === true;
-  if (flag !== 'audit-log' || /^std(?:out|err)$/.test(text)) return true;
-  return machine.isAccessible?.(dirname(text), constants.W_OK) === true;
+  const isReadable = (path: string): boolean => isAccessible?.(path, constants.R_OK) === true;
+  if (flag.endsWith('-file')) return isReadable(text);
+  // Without its key, the backup would be in plain text.
+  if (flag === 'backup-url' && key !== '' && !isReadable(key)) return false;
+  const meant = meantValue(text);
+  if (flag.endsWith('-url')) return /^(?:s3:\/\/.|file:\/\/\/)/.test(meant);
+  if (flag !== 'audit-log' || /^std(?:out|err)$/.test(meant)) return true;
+  return isAccessible?.(dirname(meant), constants.W_OK) === true;
 }
 
 export const walDirectoryOf = (values: FlagValues): string =>

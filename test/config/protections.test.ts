@@ -146,6 +146,17 @@ test('one that cannot be used there does not stop a member with data', async () 
   assert.match(config.warnings, /ETCD_AUDIT_LOG is ignored.*ETCD_BACKUP_URL is ignored/);
 });
 
+test('a backup beside a configuration file does not begin without its key', async (t) => {
+  const key = join(temporaryDirectory(t), 'key');
+  writeFileSync(key, '');
+  for (const text of ['/nowhere/key', `${key} # new`]) {
+    const variables = { ETCD_BACKUP_URL: 's3://b', ETCD_BACKUP_ENCRYPTION_KEY_FILE: text };
+    const { backup, warnings } = await load({ variables, file: 'name: a' }, true);
+    assert.deepEqual([backup.url, backup.encryptionKeyFile], ['', '']);
+    assert.match(warnings, /ETCD_BACKUP_URL is ignored/);
+  }
+});
+
 test("etcd's protections beside a configuration file that lacks them are not dropped", async () => {
   const file = 'name: a';
   await assertUnmet({ file, variables: { ETCD_DATA_DIR: '/d' } }, /ETCD_DATA_DIR is ignored/);
