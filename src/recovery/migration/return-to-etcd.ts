@@ -71,8 +71,8 @@ export async function returnToEtcd(
   if (!(await disk.exists(dirname(path))) || !(await hasOwnData(path, disk))) {
     throw new MigrationRefusedError(`${dataDir} contains no data of kvorum`);
   }
-  // An earlier result that was used does not prevent another attempt: its etcd may have had the wrong version.
-  await reclaimReturned(layout, dependencies);
+  const returned = await reclaimReturned(layout, dependencies);
+  if (returned !== undefined) throw new MigrationRefusedError(returned);
   await checkOutput(outputDir, disk);
   const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
   const etcdPosition = await readDatabasePosition(disk, etcdDatabase);

@@ -164,6 +164,7 @@ describe('the way back to etcd', () => {
       const reason = /has moved this member to .*output, which has been used or is out of reach/;
       const refusal = await openMember(dataDir).then(closeMember, String);
       assert.match(`${refusal}`, reason);
+      await assert.rejects(goBack(dataDir, `${output}-second`), reason);
       execSync(/run: (.*)/.exec(`${refusal}`)?.[1] ?? 'false');
       await assertHoldsAll(dataDir, expected);
     }

@@ -1,6 +1,6 @@
 /** The target of a command is a new volume: it has `lost+found`, and nothing around it is writable. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -54,11 +54,12 @@ const fromBackup: Command = async (dataDir, disk, walDir = '') => {
   return restoreBackup(place, { ...BOOTSTRAP, ...wanted, dataDir, walDir }, toolsWith(disk));
 };
 
+/** All tests convert the same member, so its mark must not stay. */
 const forEtcd: Command = (outputDir, disk) =>
   returnToEtcd(
     { dataDir: stoppedMember, walDir: '', outputDir, targetVersion: undefined },
     toolsWith(disk),
-  );
+  ).finally(() => rmSync(join(stoppedMember, 'member', 'returned'), { force: true }));
 
 async function makeSources(): Promise<void> {
   mkdirSync(join(sources, 'backup'));
