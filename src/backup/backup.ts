@@ -243,10 +243,8 @@ export class Backup {
       if (recorder.unsavedMs < patienceMs && !isListingDue) return;
     }
     // List the storage, because others may have written. That goes for the first member too: its
-    // machine may have been paused.
-    if (!isSettled || !source.isAlone || isListingDue) {
-      if (sinceListingMs < SEGMENT_AGE_MS || !(await finder.find(patienceMs))) return;
-    }
+    // machine may have been paused, or copied.
+    if (sinceListingMs < SEGMENT_AGE_MS || !(await finder.find(patienceMs))) return;
     const isClockBehind =
       !source.isAlone && clock.unixMs() < (this.#known.lastSegment?.unixMs ?? 0);
     const dueMs = patienceMs + (isClockBehind ? CLOCK_BEHIND_DELAY_MS : 0);

@@ -19,7 +19,7 @@ import {
   readLineage,
 } from './lineage.js';
 import type { BackupStorage } from './storage/storage.js';
-import { isUnsettled, parseMarkName, readMarks } from './writer-marks.js';
+import { isUnsettled, parseMarkName, readMarks, writersOf } from './writer-marks.js';
 
 /** Files that are removed together. */
 const FILES_AT_ONCE = knob('expired.FILES_AT_ONCE', 500, [2]);
@@ -94,7 +94,7 @@ export async function* expiredFiles(
 }
 
 /**
- * Yields the files from before encryption was turned on, except those of another lineage than `newest`.
+ * Yields the files from before encryption was turned on, except another cluster's lineage.
  * Call it when encrypted files have expired: the encrypted ones that are left cover the retention time.
  */
 export async function* expiredPlainFiles(
@@ -106,6 +106,7 @@ export async function* expiredPlainFiles(
   if (plain === undefined) return;
   const { cluster } = newest;
   const lineage = await readLineage(storage, newest);
+  const writers = writersOf(await readMarks(storage, newest));
   let [names, current, isOwn] = [[] as string[], '', false];
   for await (const { name, timeline } of listParsed(plain, clock, parseAnyName, cluster)) {
     if (timeline !== current) {
@@ -114,6 +115,9 @@ export async function* expiredPlainFiles(
       isOwn =
         isSameLineage(saved, lineage) &&
         (roots[0] === roots[1] || roots.includes(ANY_LINEAGE.root));
+      isOwn ||= writersOf(await readMarks(plain, { cluster, timeline })).some((id) =>
+        writers.includes(id),
+      );
       current = timeline;
     }
     if (!isOwn || names.push(name) < FILES_AT_ONCE.value) continue;

@@ -89,6 +89,10 @@ export class KnownFiles {
   beforeDamage: BackupFile | undefined;
   /** The names of the questions and answers (`single-writer.ts`) in the last listing. */
   questions: readonly string[] = [];
+  /** The last segment in the last listing, which has none that this member has written. */
+  listedSegment: BackupFile | undefined;
+  /** Another cluster writes into the timeline too, such as one on a copy of this member's disk. */
+  isShared = false;
   /** The last listing has shown an encrypted file to a member without a key. */
   lacksKey = false;
   /** Set until a new full backup makes the damaged file unnecessary. */
@@ -178,8 +182,10 @@ export class KnownFiles {
   async list(): Promise<void> {
     const { storage, cluster, clock } = this.#dependencies;
     const questions: string[] = [];
+    this.listedSegment = undefined;
     for await (const name of listParsed(storage, clock, String, cluster, this.#newestName)) {
       const file = parseFileName(name);
+      if (file?.kind === 'segment') this.listedSegment = file;
       if (file !== undefined) this.add(file);
       else if (name.endsWith(ENCRYPTED_SUFFIX)) {
         this.lacksKey = true;
@@ -193,6 +199,7 @@ export class KnownFiles {
   /** Lists the new files, and determines to which timeline they belong. */
   async refresh(ownEntry: OwnEntry): Promise<Ownership> {
     await this.list();
+    if (this.isShared) return 'other';
     if (this.#isOwn) return 'own';
     const ownership = this.timeline === '' ? 'other' : await this.#compare(ownEntry);
     this.#isOwn = ownership === 'own';
@@ -211,6 +218,7 @@ export class KnownFiles {
     this.timeline = timeline;
     this.#newestName = `${this.#dependencies.cluster}/${timeline}`;
     this.#isOwn = false;
+    this.isShared = false;
     this.#segments = [];
     this.#gapEnd = 0;
     this.directory = 0;

@@ -1,4 +1,4 @@
-import { listFullBackups } from './catalog.js';
+import { listBackupFiles, listFullBackups } from './catalog.js';
 import { BackupError } from './errors.js';
 import { sortable, type TimelineName, timeName } from './file-names.js';
 import { ENCRYPTED_TEXT, KnownFiles, type Ownership } from './known-files.js';
@@ -42,6 +42,8 @@ interface Attempt {
   /** Undefined if it may begin at once. */
   readonly predecessor: Predecessor | undefined;
   isRival: boolean;
+  /** For a cluster that was there first: the revision at which its own files end. */
+  readonly savedRevision?: number | undefined;
 }
 
 /**
@@ -50,8 +52,8 @@ interface Attempt {
  * 1. Before a cluster begins a timeline behind that of another, it asks whether that one still runs:
  *    it writes a file `who-…`. A member with a quorum answers with another file. The cluster begins
  *    only after a question without an answer, during which the timeline has not grown.
- * 2. A cluster that has saved here before that other one does not ask. So an original that was
- *    down takes its backup back, and the copy waits from then on.
+ * 2. A cluster that was here before that other one needs no answer once clients have written to it.
+ *    So an original that was down takes its backup back, but a lost machine that boots again does not.
  * 3. A cluster that knows that both have run marks its timeline as a rival's (`writer-marks.ts`).
  *    Restores then ask the operator.
  */
@@ -117,12 +119,12 @@ export class SingleWriter {
    * @throws BackupError if the location is encrypted, and this member has no key
    */
   async mayBegin(ownership: Ownership, patienceMs: number): Promise<boolean> {
-    const { known, clock } = this.#dependencies;
+    const { source, known, clock } = this.#dependencies;
     const key = `${known.timeline} ${this.#id}`;
     if (this.#attempt?.key !== key) this.#attempt = { key, ...(await this.#readMarks(ownership)) };
     const attempt = this.#attempt;
-    const { predecessor } = attempt;
-    if (predecessor === undefined) return true;
+    const { predecessor, savedRevision = Number.POSITIVE_INFINITY } = attempt;
+    if (predecessor === undefined || source.position.revision > savedRevision) return true;
     const { files, question } = predecessor;
     if (files !== known) await files.list();
     if (question !== undefined) {
@@ -191,6 +193,7 @@ export class SingleWriter {
     const id = this.#id;
     const { ancestors = [] } = source.timeline ?? {};
     const isFirst = known.timeline === '';
+    if (known.isShared) return { predecessor: undefined, isRival: true };
     if (isFirst && storage.plain === undefined) {
       for await (const _ of otherPartOf(storage).list('')) throw new BackupError(ENCRYPTED_TEXT);
     }
@@ -218,10 +221,21 @@ export class SingleWriter {
       return { predecessor: isBeyond ? undefined : waitFor(known), isRival: isUnsettled(marks) };
     const isDisplaced = firstOf([id]) >= 0 && (writers.length > 0 || ownership === 'other');
     const isOlder = isDisplaced && (writers.length === 0 || firstOf([id]) < firstOf(writers));
+    const own = all.findLast((each) => writersOf(each.marks).includes(id));
+    const mayTakeBack = own !== undefined && isOlder && !hasMark(marks, 'chosen');
     return {
-      predecessor: isOlder && !hasMark(marks, 'chosen') ? undefined : waitFor(known),
+      predecessor: waitFor(known),
       isRival: isDisplaced || wasRefused,
+      savedRevision: mayTakeBack ? await this.#findLastRevision(own) : undefined,
     };
+  }
+
+  async #findLastRevision({ cluster, timeline }: TimelineName): Promise<number> {
+    const { storage, clock } = this.#dependencies;
+    let revision = 0;
+    for await (const file of listBackupFiles(storage, clock, `${cluster}/${timeline}`))
+      revision = Math.max(revision, file.revision);
+    return revision;
   }
 
   /** The timelines in a directory that have a full backup, and this cluster's newest one; the oldest first. */

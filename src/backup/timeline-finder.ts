@@ -1,6 +1,8 @@
+import { skipDamage } from './errors.js';
 import type { Position } from './file-names.js';
 import { identifiesTimeline, type OwnEntry } from './known-files.js';
 import type { OwnLineage } from './own-lineage.js';
+import { readSegment } from './segment.js';
 import {
   OTHERS_SAVE_MS,
   type SegmentWriter,
@@ -45,8 +47,12 @@ export class TimelineFinder {
     const { source, known, recorder, segments, ownLineage, writer, clock } = this.#dependencies;
     recorder.mark();
     await ownLineage.load();
-    const ownership = await known.refresh(this.#ownEntry);
+    let ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
+    if (ownership === 'own' && (await this.#findIntruder())) {
+      known.isShared = true;
+      ownership = 'other';
+    }
     if (ownership === 'own') {
       await ownLineage.learn();
       await writer.keep();
@@ -73,6 +79,23 @@ export class TimelineFinder {
     // itself as the first.
     if (!(isInTurn() && (await source.isCurrent()) && isInTurn())) return false;
     return (await writer.mayBegin(ownership, patienceMs)) && this.#beginTimeline();
+  }
+
+  /**
+   * Whether a segment that has appeared beside this member's own has entries of another log. Only the
+   * member that writes checks that, because it seldom sees such a segment.
+   */
+  async #findIntruder(): Promise<boolean> {
+    const { storage, source, known, segments } = this.#dependencies;
+    const file = known.listedSegment;
+    if (file === undefined || !segments.isWriter || !segments.isInNewestTimeline) return false;
+    if (file.index > source.position.index && !(await source.isCurrent())) return false;
+    if (file.index > source.position.index) return true;
+    const saved = (await readSegment(storage, file).catch(skipDamage))?.entries.at(-1);
+    const own = saved && (await this.#ownEntry(saved.index));
+    return (
+      !!saved && !!own && (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0)
+    );
   }
 
   /**

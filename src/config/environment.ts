@@ -1,6 +1,6 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
 import type { LogFields } from '../base/logger.js';
-import { mayBeSecret } from '../base/secrets.js';
+import { maskUrls, mayBeSecret } from '../base/secrets.js';
 import { misspelledName, sameName } from '../base/spelling.js';
 import { unquoted } from '../base/unquoted.js';
 import { adviceOf, invalidConfig, type Notice, StartError, type Unmet } from './errors.js';
@@ -40,7 +40,7 @@ export const isKey = (flagName: string, value: string): boolean =>
 
 /** Hides passwords, tokens and keys in the log. */
 function loggable(flagName: string, value: string): string {
-  return isKey(flagName, value) || /password|user$|token$/.test(flagName) ? '***' : value;
+  return isKey(flagName, value) || /password|user$|token$/.test(flagName) ? '***' : maskUrls(value);
 }
 
 /** A feature's details come last, when it is known whether the feature is in use. */
@@ -151,7 +151,7 @@ function checkLeftovers(
       throw new StartError(CONFLICT, 1, { line });
     }
     if (variable.startsWith('ETCD_')) {
-      const shown = mayBeSecret(variable) ? '***' : value;
+      const shown = mayBeSecret(variable) ? '***' : maskUrls(value);
       const fields = { 'environment-variable': `${variable}=${shown}`, ...adviceFor(variable) };
       notices.push({ level: 'warn', message: 'unrecognized environment variable', fields });
     }

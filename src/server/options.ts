@@ -196,7 +196,7 @@ export interface OwnBackup {
 
 /** A backup or snapshot to restore at the first start. Its methods throw BootstrapError. */
 export interface Restorer {
-  /** The arguments with which `etcdutl backup restore` gives the same state. */
+  /** The arguments with which `etcdutl backup restore` restores its newest state. */
   readonly commandArguments?: readonly string[];
   /** The arguments for `etcdutl snapshot restore`; undefined if the source is a backup. */
   snapshotArguments?(): Promise<readonly string[] | undefined>;

@@ -125,12 +125,11 @@ export class InitialRestore implements Restorer {
     );
   }
 
+  /** Without the time, which may be left over. */
   get commandArguments(): string[] {
-    const { unixMs } = this.#options;
     return [
       this.#dependencies.storage.url,
       ...(this.#cluster === '' ? [] : [`--cluster=${this.#cluster}`]),
-      ...(unixMs === undefined ? [] : [`--at=${new Date(unixMs).toISOString()}`]),
     ];
   }
 
@@ -253,7 +252,10 @@ export class InitialRestore implements Restorer {
     const cluster = this.#chooseCluster(all, ownCluster);
     const moment = { unixMs: this.#options.unixMs };
     const isChosen = (timeline: Timeline): boolean => timeline.cluster === cluster;
-    if (this.#options.cluster === '') this.#checkNotSucceeded(all, cluster);
+    if (this.#options.cluster === '') {
+      checkNoRival(all, cluster);
+      this.#checkNotSucceeded(all, cluster);
+    }
     const begun = all.filter((timeline) => isChosen(timeline) && hasBegun(timeline, moment));
     if (hidden.some((timeline) => timeline === begun.at(-1))) {
       throw new BackupError(
@@ -309,6 +311,22 @@ export class InitialRestore implements Restorer {
       `cluster ${wanted} is not saved there: set --initial-restore-cluster to one of ${saved.join()}`,
     );
   }
+}
+
+/** A restored cluster with an id of its own may be a copy, if an older one has gone on beside it. */
+function checkNoRival(all: readonly Timeline[], cluster: string): void {
+  const first = all.find((each) => each.cluster === cluster);
+  if (first === undefined || newestRevisionOf([first]) < REVISION_STEP) return;
+  const older = new Set(all.slice(0, all.indexOf(first)).map((each) => each.cluster));
+  const rival = all.find(
+    (each) =>
+      older.has(each.cluster) && hasFile(each, ({ unixMs }) => timeName(unixMs) > first.name),
+  );
+  if (rival === undefined) return;
+  throw new BackupError(
+    `cluster ${cluster} was restored, and the older cluster ${rival.cluster} has saved there since: ` +
+      'set --initial-restore-cluster to the one that you want',
+  );
 }
 
 function checkHasFullBackup(all: readonly Timeline[], cluster: string): void {

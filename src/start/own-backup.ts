@@ -1,4 +1,5 @@
 import {
+  BackupError,
   type BackupFile,
   farthest,
   filesOf,
@@ -66,7 +67,7 @@ export class OwnBackupSearch {
     let unread: string | undefined;
     for (const part of [otherPartOf(backup), backup]) {
       const timelines = await readCatalog(part, scope);
-      const { atAddress, namesake, locked } = await findSavedCluster(
+      const { atAddress, namesake, ...found } = await findSavedCluster(
         part,
         timelines,
         options,
@@ -76,11 +77,11 @@ export class OwnBackupSearch {
       const ofFlags = timelines.find(({ cluster }) => cluster === own)?.cluster;
       for (const cluster of [ofFlags, atAddress ?? namesake]) if (cluster) clusters.add(cluster);
       if (part === backup) this.cluster = atAddress ?? ofFlags;
-      unread ??= locked;
+      unread ??= found.unread;
     }
     if (clusters.size === 0 && unread !== undefined)
-      throw new WrongKeyError(
-        `cluster ${unread} there is encrypted: give its --backup-encryption-key-file`,
+      throw new BackupError(
+        `cluster ${unread} there is damaged, or needs its --backup-encryption-key-file`,
       );
     this.#clusters = [...clusters];
   }

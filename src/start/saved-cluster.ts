@@ -54,6 +54,8 @@ type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
 interface SavedState {
   readonly members: SavedMember[];
   readonly record?: TimelineRecord | undefined;
+  /** None of its full backups can be read. */
+  readonly isUnread?: boolean;
   /** The revision with which its cluster began, if that was restored. */
   readonly restoredRevision?: number | undefined;
 }
@@ -63,8 +65,8 @@ interface FoundClusters {
   readonly atAddress?: string;
   /** Without that, the newest one with this member's token and name. Its machine may have had another address. */
   readonly namesake?: string | undefined;
-  /** One that may have this member, but is encrypted with another key. */
-  readonly locked?: string | undefined;
+  /** One that may have this member, but is damaged, or encrypted with another key. */
+  readonly unread?: string | undefined;
 }
 
 interface Dependencies {
@@ -103,7 +105,7 @@ export async function findSavedCluster(
   const ownEndMs = endsMs.get(formatId(clusterId));
   const token = options.initialClusterToken;
   let namesake: string | undefined;
-  let locked: string | undefined;
+  let unread: string | undefined;
   for (const [cluster] of newestFirst) {
     if (cluster === formatId(clusterId)) break;
     // Unrelated clusters may use the same URLs. So if the cluster of our flags has a backup, only a
@@ -122,7 +124,7 @@ export async function findSavedCluster(
         history: timeline.name,
       });
       // Another cluster's files may have another key.
-      const { members, record } = await stateAtEnd(
+      const { members, record, isUnread } = await stateAtEnd(
         storage,
         timeline,
         scratchDirectory,
@@ -130,9 +132,10 @@ export async function findSavedCluster(
         true,
       ).catch((error: unknown): SavedState => {
         if (!(error instanceof WrongKeyError)) throw error;
-        if (mayHaveToken(token, undefined, BigInt(`0x${cluster}`), [])) locked ??= cluster;
-        return { members: [] };
+        return { members: [], isUnread: true };
       });
+      if (isUnread && mayHaveToken(token, undefined, BigInt(`0x${cluster}`), []))
+        unread ??= cluster;
       if (isRestored && members.some(hasPublishedHere)) return { atAddress: cluster };
       const isOfToken = mayHaveToken(
         token,
@@ -145,7 +148,7 @@ export async function findSavedCluster(
         namesake ??= cluster;
     }
   }
-  return { namesake, locked };
+  return { namesake, unread };
 }
 
 /**
@@ -217,7 +220,7 @@ async function stateAtEnd(
     const fields = { error: errorText(damage) };
     dependencies.logger.warn('cannot read which members a file of the backup names', fields);
   }
-  return { members, record };
+  return { members, record, isUnread: timeline.fullBackups.length > 0 && fullIndex === 0 };
 }
 
 function membersAfter(before: readonly SavedMember[], entries: readonly Entry[]): SavedMember[] {

@@ -90,6 +90,26 @@ test('nor a copy of the disk, which has the same timeline id', async () => {
   assert.deepEqual([clone.backup.writtenBytes, await restored(storage)], [0, 20]);
 });
 
+for (const first of ['the original', 'the copy']) {
+  test(`a copy of an idle member's disk is noticed, and a restore does not choose, if ${first} writes first`, async () => {
+    const { storage, log, original } = await withCopy();
+    const cloned = Object.assign(logOf('aa', 0, log.provenance), { revision: log.revision });
+    cloned.entries.push(...log.entries);
+    const members = [original, start(storage, cloned)];
+    await live(members, 3000);
+    // The copy's entries differ from here on.
+    const writes = [() => log.write(), () => cloned.elect()];
+    for (const write of first === 'the copy' ? writes.toReversed() : writes) {
+      write();
+      await live(members, 3000);
+    }
+    await live(members, SECOND_TRY_MS, () => cloned.elect());
+    assert.ok(members.some(({ backup }) => backup.conflict !== undefined));
+    assert.equal((await readCatalog(storage, systemClock)).length, 2);
+    await assert.rejects(restored(storage), /two clusters have gone on/);
+  });
+}
+
 test('a cluster that is restored after a loss takes over without a conflict, also beside a member without a quorum', async () => {
   const { storage, original, copyLog } = await withCopy();
   original.cutOff(true);
@@ -125,6 +145,13 @@ for (const absence of ['down', 'paused']) {
     const copiedUnixMs = copy.clock.unixMs();
     const original = absence === 'down' ? start(storage, log) : before;
     original.clock.aheadMs = startedMs + HOUR_MS / 20;
+    await live([original, copy], SECOND_TRY_MS);
+    assert.deepEqual(
+      [await restored(storage), findingsOf(copy.backup)],
+      [3, []],
+      'not without a write',
+    );
+    log.write();
     await live([original, copy], SECOND_TRY_MS, () => copyLog.write());
     assert.equal((await readCatalog(storage, systemClock)).length, 3);
     assert.deepEqual(findingsOf(original.backup), ['backup_conflict']);
@@ -133,7 +160,7 @@ for (const absence of ['down', 'paused']) {
 
     await acceptNewest(storage);
     await live([original, copy], 11_000);
-    assert.deepEqual([await restored(storage), findingsOf(original.backup)], [20, []]);
+    assert.deepEqual([await restored(storage), findingsOf(original.backup)], [21, []]);
     await assert.rejects(restored(storage, copiedUnixMs), /two clusters have gone on/);
   });
 }
@@ -144,6 +171,7 @@ test('an original that returns does not displace the cluster that the operator h
   await live([copy], TAKE_OVER_MS);
   await acceptNewest(storage);
   const original = start(storage, log);
+  log.write();
   await live([original, copy], SECOND_TRY_MS);
   assert.deepEqual([original.backup.writtenBytes, await restored(storage)], [0, 3]);
 });

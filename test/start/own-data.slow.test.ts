@@ -7,7 +7,7 @@ import { InitialRestore } from '../../src/start/initial-restore.js';
 import { SimClient } from '../sim/client.js';
 import { HIDDEN_STORAGE, SimBucket } from '../sim/recovery/bucket.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
-import { assertStayOut, restore, SAVE_MS, serving, start, upgraded } from './steps.js';
+import { alone, assertStayOut, restore, SAVE_MS, serving, start, upgraded } from './steps.js';
 
 const REFUSAL = /--backup-url has data of its cluster/;
 const saidBy = ({ log, a }: SimCluster): string => `${log.join('\n')} ${a.failure}`;
@@ -55,6 +55,34 @@ test('nor a member whose new machine has another address', async () => {
   cluster.a.configure({ advertisePeerUrls: peerUrls, initialMembers: [{ name: 'a', peerUrls }] });
   await assertStayOut(cluster, cluster.a);
   assert.match(saidBy(cluster), REFUSAL);
+});
+
+test('a damaged backup is no proof that it has nothing of this member', async () => {
+  const cluster = await upgraded({ backup: 'saves' });
+  const { b, bucket = assert.fail() } = await loseAll(cluster);
+  const damage = b.runCommand('backup restore', async ({ clock }) => {
+    for (const name of bucket.names.filter((each) => /\.(db|gz)$/.test(each)))
+      await bucket.storageFor(clock).write(name, [Buffer.alloc(100)], 100);
+  });
+  await cluster.settle(damage);
+  await assertStayOut(cluster, b);
+  assert.match(saidBy(cluster), /there is damaged/);
+});
+
+test('a first start does not choose between a cluster and its copy of another id, if both have gone on', async () => {
+  const cluster = await serving({ backup: 'restores' });
+  const { a, b, c } = cluster;
+  await cluster.run(SAVE_MS);
+  for (const machine of [b, c]) machine.kill();
+  a.configure(alone(a));
+  await restore(cluster, [a]);
+  await start(cluster, a);
+  await cluster.run(SAVE_MS);
+  a.kill();
+  await start(cluster, b, c);
+  await cluster.put('later', b);
+  await assertStayOut(await loseAll(cluster), a);
+  assert.match(saidBy(cluster), /has saved there since: set --initial-restore-cluster/);
 });
 
 for (const hasRole of [false, true]) {

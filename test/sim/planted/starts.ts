@@ -3,21 +3,27 @@
 import { OwnLineage } from '../../../src/backup/own-lineage.js';
 import { InitialRestore } from '../../../src/start/initial-restore.js';
 import { InitialSnapshot } from '../../../src/start/initial-snapshot.js';
+import { OwnBackupSearch } from '../../../src/start/own-backup.js';
 import { Restarts } from '../../../src/start/restarts.js';
-import { instead, type PlantedBug } from './plant.js';
+import { TimelineFile } from '../../../src/start/timeline-file.js';
+import { all, instead, type PlantedBug } from './plant.js';
 
 const { run } = Restarts.prototype;
 
 export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a repair forces a new cluster again': {
-    plant: instead(Restarts.prototype, 'run', {
-      value(this: Restarts, startOnce: Parameters<typeof run>[0]) {
-        return run.call(this, () => {
-          this.hasOpened = false;
-          return startOnce();
-        });
-      },
-    }),
+    plant: all(
+      instead(Restarts.prototype, 'run', {
+        value(this: Restarts, startOnce: Parameters<typeof run>[0]) {
+          return run.call(this, () => {
+            this.hasOpened = false;
+            return startOnce();
+          });
+        },
+      }),
+      // Without this file, nothing else shows that the flag is left over.
+      instead(TimelineFile.prototype, 'save', { value: async () => {} }),
+    ),
     bias: {
       hasDisasters: true,
       members: 3,
@@ -51,9 +57,12 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     },
   },
   'a standby follows a cluster that has come back empty': {
-    plant: instead(OwnLineage.prototype, 'choose', {
-      value: async () => ({ root: '0', kind: 'accepted' }),
-    }),
+    plant: all(
+      instead(OwnBackupSearch.prototype, 'readData', { value: async () => undefined }),
+      instead(OwnLineage.prototype, 'choose', {
+        value: async () => ({ root: '0', kind: 'accepted' }),
+      }),
+    ),
     bias: {
       hasDisasters: true,
       members: 1,
