@@ -81,7 +81,8 @@ async function lacksWrites(storage: BackupStorage, { segments }: Timeline): Prom
   return true;
 }
 
-function isWrite(entry: Entry): boolean {
+/** Whether a client has changed something with it. */
+export function isWrite(entry: Entry): boolean {
   try {
     return identifiesTimeline(entry) && !WITHOUT_DATA.has(decodeInternalRequest(entry.data).kind);
   } catch (error) {

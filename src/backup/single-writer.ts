@@ -1,6 +1,7 @@
 import { listBackupFiles, listFullBackups } from './catalog.js';
 import { BackupError } from './errors.js';
 import { sortable, type TimelineName, timeName } from './file-names.js';
+import { isWrite } from './idle-timelines.js';
 import { ENCRYPTED_TEXT, KnownFiles, type Ownership } from './known-files.js';
 import type { SegmentWriterDependencies } from './segment-writer.js';
 import { otherPartOf } from './storage/encrypted.js';
@@ -20,6 +21,8 @@ export const LIST_INTERVAL_MS = 10_000;
 const ANSWER_MS = LIST_INTERVAL_MS + 2000;
 /** Pause before a writer that has answered is asked again. */
 const ASK_AGAIN_MS = 30_000;
+/** Entries that are searched for a client's write after one listing. */
+const SEARCHED_BYTES = 1 << 20;
 const CONTENT = Buffer.from('A cluster asks whether another one still saves here.\n');
 
 interface MarkedTimeline extends TimelineName {
@@ -38,12 +41,13 @@ interface Predecessor {
 /** What the marks say about the timeline that this member would begin. */
 interface Attempt {
   /** The newest timeline and this member's id. If one changes, the marks are read again. */
-  readonly key: string;
+  readonly timeline: string;
+  readonly id: string;
   /** Undefined if it may begin at once. */
   readonly predecessor: Predecessor | undefined;
   isRival: boolean;
-  /** For a cluster that was there first: the revision at which its own files end. */
-  readonly savedRevision?: number | undefined;
+  /** For a cluster that was there first: no client has written to it up to this entry since its start. */
+  quietIndex?: number | undefined;
 }
 
 /**
@@ -119,12 +123,10 @@ export class SingleWriter {
    * @throws BackupError if the location is encrypted, and this member has no key
    */
   async mayBegin(ownership: Ownership, patienceMs: number): Promise<boolean> {
-    const { source, known, clock } = this.#dependencies;
-    const key = `${known.timeline} ${this.#id}`;
-    if (this.#attempt?.key !== key) this.#attempt = { key, ...(await this.#readMarks(ownership)) };
-    const attempt = this.#attempt;
-    const { predecessor, savedRevision = Number.POSITIVE_INFINITY } = attempt;
-    if (predecessor === undefined || source.position.revision > savedRevision) return true;
+    const { known, clock } = this.#dependencies;
+    const attempt = await this.#updateAttempt(ownership);
+    const { predecessor } = attempt;
+    if (predecessor === undefined || (await this.#findNewWrite(attempt))) return true;
     const { files, question } = predecessor;
     if (files !== known) await files.list();
     if (question !== undefined) {
@@ -150,6 +152,21 @@ export class SingleWriter {
     if (mark.id !== '' || mark.kind) await writeMark(storage, own, mark);
     this.#own = { ...own, marks: [mark] };
     this.#attempt = undefined;
+  }
+
+  async #updateAttempt(ownership: Ownership): Promise<Attempt> {
+    const [before, { timeline }, id] = [this.#attempt, this.#dependencies.known, this.#id];
+    if (before?.timeline === timeline && before.id === id) return before;
+    const found = await this.#readMarks(ownership);
+    // A new cluster gets its id after its first question, which stays valid.
+    const asked = before?.timeline === timeline ? before.predecessor : undefined;
+    this.#attempt = {
+      ...found,
+      timeline,
+      id,
+      predecessor: found.predecessor && (asked ?? found.predecessor),
+    };
+    return this.#attempt;
   }
 
   async #ask(predecessor: Predecessor): Promise<void> {
@@ -187,7 +204,7 @@ export class SingleWriter {
     attempt.isRival = true;
   }
 
-  async #readMarks(ownership: Ownership): Promise<Omit<Attempt, 'key'>> {
+  async #readMarks(ownership: Ownership): Promise<Omit<Attempt, 'timeline' | 'id'>> {
     const { storage, source, known } = this.#dependencies;
     const waitFor = (files: KnownFiles): Predecessor => ({ files, isRunning: false });
     const id = this.#id;
@@ -226,16 +243,29 @@ export class SingleWriter {
     return {
       predecessor: waitFor(known),
       isRival: isDisplaced || wasRefused,
-      savedRevision: mayTakeBack ? await this.#findLastRevision(own) : undefined,
+      quietIndex: mayTakeBack ? await this.#findQuietIndex(own) : undefined,
     };
   }
 
-  async #findLastRevision({ cluster, timeline }: TimelineName): Promise<number> {
-    const { storage, clock } = this.#dependencies;
-    let revision = 0;
+  /** A machine that has crashed mostly has a few unsaved writes. Those do not show that it is in use. */
+  async #findQuietIndex({ cluster, timeline }: TimelineName): Promise<number> {
+    const { storage, source, clock } = this.#dependencies;
+    let index = source.earlier?.index ?? 0;
     for await (const file of listBackupFiles(storage, clock, `${cluster}/${timeline}`))
-      revision = Math.max(revision, file.revision);
-    return revision;
+      index = Math.max(index, file.index);
+    return index;
+  }
+
+  async #findNewWrite(attempt: Attempt): Promise<boolean> {
+    const { source } = this.#dependencies;
+    const { quietIndex = Number.POSITIVE_INFINITY } = attempt;
+    const { index } = source.position;
+    if (index <= quietIndex) return false;
+    const entries = await source.entries(quietIndex + 1, index, SEARCHED_BYTES);
+    // A log that has been truncated since was not idle.
+    if (entries === undefined || entries.some(isWrite)) return true;
+    attempt.quietIndex = quietIndex + entries.length;
+    return false;
   }
 
   /** The timelines in a directory that have a full backup, and this cluster's newest one; the oldest first. */

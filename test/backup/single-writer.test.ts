@@ -76,7 +76,18 @@ for (const provenance of ['restored', 'unattended', 'promoted', 'unknown'] as co
   }
 }
 
-test('nor does one with another cluster id', async () => {
+test('a question stays valid when the cluster gets its id', async () => {
+  const { storage, copyLog } = await withCopy();
+  const { timeline } = copyLog;
+  const copy = start(storage, Object.assign(copyLog, { timeline: { id: '', ancestors: ['aa'] } }));
+  await live([copy], 8000);
+  copyLog.timeline = timeline;
+  await live([copy], TAKE_OVER_MS - 8000);
+  const questions = [...storage.files.keys()].filter((name) => name.includes('/who-'));
+  assert.deepEqual([await restored(storage), questions], [3, []]);
+});
+
+test('a copy with another cluster id saves nothing either', async () => {
   const { storage, original, copyLog } = await withCopy();
   const copy = new SavedMember(storage, Object.assign(copyLog, { cluster: 'c2' }));
   await live([original, copy], SECOND_TRY_MS);
@@ -164,6 +175,20 @@ for (const absence of ['down', 'paused']) {
     await assert.rejects(restored(storage, copiedUnixMs), /two clusters have gone on/);
   });
 }
+
+test('a lost machine that boots again does not take the backup for the writes that it had not saved', async () => {
+  const { storage, log, copyLog } = await withCopy();
+  log.write(2);
+  const successor = start(storage, copyLog);
+  await live([successor], TAKE_OVER_MS);
+  const lost = new SavedMember(storage, log, 0, true, { index: 22, unixMs: startedMs }, startedMs);
+  log.elect();
+  await live([lost, successor], SECOND_TRY_MS);
+  assert.deepEqual(
+    [lost.backup.writtenBytes, await restored(storage), findingsOf(successor.backup)],
+    [0, 3, []],
+  );
+});
 
 test('an original that returns does not displace the cluster that the operator has chosen', async () => {
   const { storage, log, copyLog } = await withCopy();
