@@ -111,6 +111,13 @@ export async function planRestore(
   if (!timelines.some(({ fullBackups }) => fullBackups.length > 0)) {
     throw new BackupError('the backup does not have a full backup yet');
   }
+  const checkUndisputed = (timeline: Timeline | undefined): void => {
+    if (timeline && isDisputed(timeline, timelines))
+      throw new AdvisedError(disputeText(storage.url, timeline, timelines));
+  };
+  // A rival counts even before it has a full backup, and while no client writes to it.
+  if (revision === undefined)
+    checkUndisputed(timelines.findLast((each) => hasFile(each, (file) => file.unixMs <= unixMs)));
   const plan =
     revision === undefined
       ? await planToTime(
@@ -120,15 +127,7 @@ export async function planRestore(
           expectedRevision,
         )
       : planToRevision(timelines, revision);
-  // A rival counts even before it has a full backup, and while no client writes to it.
-  const isNewest = !Number.isFinite(revision ?? unixMs) || plan.isLate;
-  const later = timelines.findLast((each) => hasFile(each, (file) => file.unixMs <= unixMs));
-  const disputed = timelines.findLast(
-    (each) =>
-      (each.name === plan.full.timeline || (isNewest && each === later)) &&
-      isDisputed(each, timelines),
-  );
-  if (disputed) throw new AdvisedError(disputeText(storage.url, disputed, timelines));
+  checkUndisputed(timelines.find(({ name }) => name === plan.full.timeline));
   return plan;
 }
 

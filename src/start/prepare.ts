@@ -1,10 +1,11 @@
 /** Carries out a plan. After a crash at any step, the next start comes to a plan that completes it. */
 
-import { EMPTY_REVISION } from '../backup/index.js';
+import { EMPTY_REVISION, writeMark } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import { invariant } from '../base/invariant.js';
 import { layoutOf } from '../base/layout.js';
 import { type BackOff, backOffMs } from '../base/scope.js';
+import { formatId } from '../membership/index.js';
 import { PeerRequestError } from '../peer/index.js';
 import { retireEtcdDatabase } from '../recovery/migration/retire.js';
 import { takeOverEtcdData } from '../recovery/migration/take-over.js';
@@ -41,6 +42,8 @@ const BOOTSTRAP_PAUSES = { firstMs: 25, longestMs: 500 };
 const REPAIR_PAUSES = { firstMs: 250, longestMs: 10_000 };
 /** A cluster dials each of its members ten times a second. */
 const MIN_LISTEN_MS = 500;
+/** A storage that has just answered takes a small file within this time. */
+const ANNOUNCE_MS = 10_000;
 
 export type Prepared = OpenFiles | 'ask again' | 'inspect again';
 
@@ -138,6 +141,7 @@ async function prepareBlank(
   start: Start,
 ): Promise<Prepared> {
   const { options, layout, disk, restorer, progress } = start;
+  if (kind.startsWith('found')) await announceKey(start);
   if (kind === 'found')
     return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
   if (kind === 'join') {
@@ -168,6 +172,18 @@ async function prepareBlank(
   reportOrigin(prepared, start);
   progress.waits = 0;
   return 'ask again';
+}
+
+/**
+ * Leaves an encrypted file in the backup before this member can vote. An initial member that lacks the key then saves
+ * nothing, even if it is the first to try. A failure does not stop the start, because the backup reports it.
+ */
+async function announceKey({ backup, options, scope }: Start): Promise<void> {
+  if (backup?.plain === undefined || options.initialMembers.length === 1) return;
+  const { clusterId, memberId } = initialClusterOf(options);
+  const place = { cluster: formatId(clusterId), timeline: '0' };
+  const written = writeMark(backup, place, { id: formatId(memberId) }).catch(() => {});
+  await Promise.race([written, scope.sleep(ANNOUNCE_MS)]);
 }
 
 async function beginMember(

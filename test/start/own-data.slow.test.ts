@@ -61,8 +61,10 @@ test('a damaged backup is no proof that it has nothing of this member', async ()
   const cluster = await upgraded({ backup: 'saves' });
   const { b, bucket = assert.fail() } = await loseAll(cluster);
   const damage = b.runCommand('backup restore', async ({ clock }) => {
-    for (const name of bucket.names.filter((each) => /\.(db|gz)$/.test(each)))
-      await bucket.storageFor(clock).write(name, [Buffer.alloc(100)], 100);
+    const storage = bucket.storageFor(clock);
+    await storage.remove(bucket.names.filter((name) => name.endsWith('.gz')));
+    for (const name of bucket.names.filter((each) => each.endsWith('.db')))
+      await storage.write(name, [Buffer.alloc(100)], 100);
   });
   await cluster.settle(damage);
   await assertStayOut(cluster, b);

@@ -1,14 +1,16 @@
 /** Refusals around a backup with real processes. Each printed command is run as it stands. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
-import { connect, etcdutl, untilHealth, untilSaved } from './saved.js';
+import { waitUntil } from '../support/wait.js';
+import { connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
 
 async function type(command: string | undefined): Promise<void> {
   const environment = { PATH: join(repositoryRoot, 'bin') + delimiter + process.env.PATH };
@@ -44,6 +46,23 @@ test('a member that has lost its disk ends beside its encrypted backup, and its 
   assert.deepEqual(await keysOf(context, member), ['saved']);
 });
 
+test('at a first start, the member that lacks the key saves nothing, although it is the first in turn', async (context) => {
+  const directory = temporaryDirectory(context);
+  const [key, keyFile] = [randomBytes(32), join(temporaryDirectory(context), 'key')];
+  writeFileSync(keyFile, key.toString('hex'));
+  const url = `--backup-url=file://${directory}`;
+  const memberFlags = [[url, `--backup-encryption-key-file=${keyFile}`], [url]];
+  const cluster = await Cluster.start(context, { size: 2, leader: 0, memberFlags });
+  const leader = await cluster.waitForLeader();
+  await untilSaved(`file://${directory}`, await leader.client.put('secret', ''), key);
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true });
+  const plain = files.filter((each) => each.isFile() && !/\.enc(\.part)?$/.test(each.name));
+  assert.deepEqual(
+    plain.map(({ name }) => name),
+    [],
+  );
+});
+
 test('after a rehearsal while the original was down, a restore asks, and both printed choices work', async (context) => {
   const url = `file://${temporaryDirectory(context)}`;
   const member = await startMember(context, { flags: [`--backup-url=${url}`] });
@@ -73,6 +92,7 @@ test('after a rehearsal while the original was down, a restore asks, and both pr
   await write('order');
   await untilHealth(member, /backup warning.*backup accept/);
   const { exitCode, stderr } = await restore(temporaryDirectory(context));
+  await waitUntil('a full backup of each side', async () => (await savedChains(url)).length === 3);
   assert.equal(exitCode, 1);
   const [ofDrill = '', ofOriginal = ''] = stderr.match(/--history=\S+/g) ?? [];
   const revisionOf = async (...flags: string[]) =>
