@@ -1,9 +1,12 @@
 /** The manual, run to the letter: every command, line by line, in a directory that looks like a clone. */
+import assert from 'node:assert/strict';
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { connect, untilSaved } from '../backup/saved.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { startMember } from '../support/member.js';
 import { freePortPair, freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -17,14 +20,16 @@ const PARTS = ['bin', 'dist', 'node_modules', 'package.json', 'deploy'];
 const PORTS = [2379, 2380, 2381, 2382, 2389, 2390];
 
 /** A shell in a directory that looks like a clone. */
-async function shellInClone(cleanup: Cleanup): Promise<Shell> {
+async function shellInClone(cleanup: Cleanup, backups = '/mnt/backups/etcd'): Promise<Shell> {
   const directory = temporaryDirectory(cleanup);
   for (const part of PARTS) symlinkSync(join(repositoryRoot, part), join(directory, part));
   const clientPort = await freePortPair();
   const free = [clientPort, clientPort + 1, ...(await freePorts(PORTS.length - 2))];
   const ports = new Map(PORTS.map((port, i) => [`${port}`, `${free[i]}`]));
   const translate = (text: string): string =>
-    text.replace(/\b23(?:79|80|81|82|89|90)\b/g, (port) => ports.get(port) ?? port);
+    text
+      .replace(/\b23(?:79|80|81|82|89|90)\b/g, (port) => ports.get(port) ?? port)
+      .replace('/mnt/backups/etcd', backups);
   return new Shell(cleanup, { directory, translate });
 }
 
@@ -64,4 +69,14 @@ describe('the commands do what they say, line by line, in', { concurrency: true 
       }
     });
   }
+
+  test('the rehearsal of docs/backup.md, beside the cluster', async (t) => {
+    const backups = temporaryDirectory(t);
+    const member = await startMember(t, { flags: [`--backup-url=file://${backups}`] });
+    await untilSaved(`file://${backups}`, await connect(t, member).put('/shop/tea', '3'));
+    const shell = await shellInClone(t, backups);
+    const examples = examplesOf(readFileSync(join(repositoryRoot, 'docs/backup.md'), 'utf8'));
+    const { steps } = examples.find(({ heading }) => heading.includes('Rehearse')) ?? assert.fail();
+    for (const step of steps) await shell.run(step);
+  });
 });
