@@ -140,6 +140,11 @@ export class KnownFiles {
     return this.full === undefined || this.full.index + 1 < this.#gapEnd;
   }
 
+  get #endsBeforeForce(): boolean {
+    const { index = Number.POSITIVE_INFINITY } = this.lastSegment ?? {};
+    return index < (this.#dependencies.source?.forcedIndex ?? 0);
+  }
+
   /** The name of a new timeline. It sorts after the previous one, whatever the clocks say. */
   nextTimeline(unixMs: number): string {
     const lastMs = this.timeline === '' ? 0 : parseTimeName(this.timeline);
@@ -200,7 +205,8 @@ export class KnownFiles {
   async refresh(ownEntry: OwnEntry): Promise<Ownership> {
     await this.list();
     if (this.isShared) return 'other';
-    if (this.#isOwn) return 'own';
+    // A member that joins a forced cluster finds the old timeline its own, until it has applied the forced entries.
+    if (this.#isOwn && !this.#endsBeforeForce) return 'own';
     const ownership = this.timeline === '' ? 'other' : await this.#compare(ownEntry);
     this.#isOwn = ownership === 'own';
     return ownership;
@@ -249,8 +255,7 @@ export class KnownFiles {
         if (!identifiesTimeline(saved)) continue;
         // After a forced start, begin a new timeline. The removed members may still be alive, and
         // write other entries into the old one.
-        const { forcedIndex = 0 } = this.#dependencies.source ?? {};
-        if ((this.lastSegment?.index ?? 0) < forcedIndex) return 'other';
+        if (this.#endsBeforeForce) return 'other';
         // A full backup after the last segment proves nothing. It may contain entries that this
         // member has lost, or that a forced start has discarded.
         return this.last === this.lastSegment ? 'own' : 'unknown';

@@ -110,10 +110,13 @@ export class SingleWriter {
   async #answer(): Promise<void> {
     const { storage, source, known, logger } = this.#dependencies;
     const open = known.openQuestions;
+    const id = this.#id;
     // Without a quorum, this may be a member that a forced start or a restore has left behind.
     if (open.length === 0 || !(await source.isCurrent())) return;
+    // It has caught up with a forced start meanwhile, and may be of the cluster that asks.
+    if (id !== this.#id) return;
     for (const name of open)
-      await storage.write(`${name}-${source.rank}-by-${this.#id}`, [CONTENT], CONTENT.length);
+      await storage.write(`${name}-${source.rank}-by-${id}`, [CONTENT], CONTENT.length);
     logger.info('another cluster waits to save at the URL of this one', { url: storage.url });
   }
 

@@ -50,7 +50,7 @@ export interface BackupSource {
   readonly appliedUnixMs?: number | undefined;
   /** The last entry in its log when it started, and when that was written. */
   readonly earlier?: Pick<Position, 'index' | 'unixMs'> | undefined;
-  /** The last entry by which a forced start has removed a member; 0 if the log began after it. */
+  /** An entry by which the last forced start of its cluster has removed a member; 0 if none is known. */
   readonly forcedIndex?: number;
   /**
    * Returns applied entries of its log: as many as fit into the limit, but at least one. Undefined

@@ -36,7 +36,8 @@ export interface MemberBackupSourceDependencies {
 export class MemberBackupSource implements BackupSource {
   readonly cluster: string;
   readonly earlier: BackupSource['earlier'];
-  readonly forcedIndex: number;
+  /** The store has the record of a forced start only when the entries are applied. */
+  readonly #loggedForcedIndex: number;
   readonly #data: MemberData;
   readonly #dependencies: MemberBackupSourceDependencies;
   #position: Omit<Position, 'unixMs'> = { index: 0, revision: 0 };
@@ -52,11 +53,19 @@ export class MemberBackupSource implements BackupSource {
       storage.lastIndex() + 1,
       Number.MAX_SAFE_INTEGER,
     );
-    this.forcedIndex = entries?.findLast(isForcedRemoval)?.index ?? 0;
+    this.#loggedForcedIndex = entries?.findLast(isForcedRemoval)?.index ?? 0;
   }
 
   get timeline(): BackupSource['timeline'] {
     return this.#data.state.cluster.timeline;
+  }
+
+  get forcedIndex(): number {
+    const { timeline } = this.#data.state.cluster;
+    return Math.max(
+      this.#loggedForcedIndex,
+      timeline?.kind === 'force' ? timeline.forkIndex + 1 : 0,
+    );
   }
 
   get isAlone(): boolean {

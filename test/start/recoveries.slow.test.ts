@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parseLineageName } from '../../src/backup/lineage.js';
+import { parseMarkName } from '../../src/backup/writer-marks.js';
 import { ClusterQueries } from '../../src/peer/index.js';
 import type { StateRequest } from '../../src/peer/state-transfer.js';
 import { StateDonor } from '../../src/server/snapshots/state-donor.js';
 import type { SimMachine } from '../sim/member.js';
+import { Operator } from '../sim/operator.js';
 import { Restore } from '../sim/recovery/commands.js';
 import { damageStore } from '../sim/store-changes.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
@@ -369,6 +371,27 @@ test('the backup does not mix the writes of a forced member with those of the ma
   assert.deepEqual(await cluster.keysAt(a), keys);
   assert.match(readiness, /backup warning: .*another running cluster saves/);
 });
+
+for (const seed of [1, 2, 3]) {
+  test(`a member that joins a forced one at once does not continue the old timeline; seed ${seed}`, async () => {
+    const server = { snapshotCount: 10_000, autoReplace: false };
+    const cluster = await SimCluster.serving({ backup: 'saves', server, seed });
+    const { a, b, c, bucket = assert.fail() } = cluster;
+    await cluster.run(SAVE_MS);
+    for (const machine of [a, b, c]) machine.kill();
+    cluster.isSplit = true;
+    a.configure({ forceNewCluster: true });
+    await untilServing(cluster, a);
+    const operator = new Operator(() => [a], cluster.scheduler);
+    await cluster.settle(operator.add(b).then(() => operator.promote(b)));
+    await cluster.put('forced');
+    await cluster.run(2 * SAVE_MS);
+    const marks = bucket.names.flatMap((name) => parseMarkName(name) ?? []);
+    const timelines = new Set(marks.map(({ timeline }) => timeline));
+    assert.deepEqual([marks.length, timelines.size], [2, 2]);
+    assert.deepEqual([a.backup?.conflict, b.backup?.conflict], [undefined, undefined]);
+  });
+}
 
 test('initial members begin one timeline of the backup', async () => {
   for (let seed = 1; seed <= 5; seed++) {
