@@ -86,8 +86,8 @@ export function unmadeCheck(side: TlsSide, config: Config, tls: TlsOptions): str
       [`${side}-cert-allowed-cn`]: given.allowedCommonNames.length > 0,
       [`${side}-cert-allowed-hostname`]: given.allowedHostnames.length > 0,
       [`${side}-crl-file`]: given.revocationListFile !== '',
-      // With a certificate of its own, the CA alone demands those of clients.
-      'trusted-ca-file': side === 'client' && tls.isSelfSigned && given.trustedCaFile !== '',
+      // With a certificate of its own, the CA alone demands those of the others.
+      [`${prefix}trusted-ca-file`]: tls.isSelfSigned && given.trustedCaFile !== '',
     }).find(([, isGiven]) => isGiven) ?? [];
   const isSecure = urls.some((url) => url.secure);
   const isMoot = isSecure

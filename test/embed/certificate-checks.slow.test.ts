@@ -58,6 +58,10 @@ test('a new member does not start with a check that it would not make', async (t
   const cases: [string[], RegExp][] = [
     [[SECURE, '--auto-tls', '--client-cert-auth'], /--client-cert-auth .*--trusted-ca-file/],
     [[SECURE, '--auto-tls', `--trusted-ca-file=${certFile}`], /--trusted-ca-file has no effect/],
+    [
+      [SECURE_PEERS, '--peer-auto-tls', `--peer-trusted-ca-file=${certFile}`],
+      /--peer-trusted-ca-file has no effect/,
+    ],
     [[SECURE_PEERS, '--peer-auto-tls', '--peer-client-cert-auth'], /instead of --peer-auto-tls/],
     [[SECURE, ...own(''), '--client-cert-allowed-cn=a'], /allowed-cn .*--trusted-ca-file/],
     [[SECURE, ...own(''), '--client-cert-allowed-hostname=a'], /allowed-hostname has no effect/],
