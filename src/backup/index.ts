@@ -80,4 +80,4 @@ export {
 } from './storage/source-file.js';
 export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';
-export { acceptLine, writeMark } from './writer-marks.js';
+export { acceptLine, writeMark, writersOf } from './writer-marks.js';

@@ -83,12 +83,13 @@ export class TimelineFinder {
 
   /**
    * Whether a segment that has appeared beside this member's own has entries of another log. Only the
-   * member that writes checks that, because it seldom sees such a segment.
+   * member whose turn it is to write checks that, because it seldom sees such a segment.
    */
   async #findIntruder(): Promise<boolean> {
     const { storage, source, known, segments } = this.#dependencies;
     const file = known.listedSegment;
-    if (file === undefined || !segments.isWriter || !segments.isInNewestTimeline) return false;
+    const isInTurn = segments.isWriter || source.rank === 0;
+    if (file === undefined || !isInTurn || !segments.isInNewestTimeline) return false;
     if (file.index > source.position.index && !(await source.isCurrent())) return false;
     if (file.index > source.position.index) return true;
     const saved = (await readSegment(storage, file).catch(skipDamage))?.entries.at(-1);

@@ -1,5 +1,6 @@
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
   findForeignFiles,
   hasFile,
@@ -14,10 +15,12 @@ import {
   type Timeline,
   timeName,
   withoutIdleTimelines,
+  writersOf,
 } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
+import { descendsFrom } from '../base/timeline.js';
 import { formatId } from '../membership/index.js';
 import { restoreBackup } from '../recovery/backup/restore-backup.js';
 import { chooseRevisionBump, isBumpedFrom } from '../recovery/backup/revision-bump.js';
@@ -188,7 +191,7 @@ export class InitialRestore implements Restorer {
   async #restore(dataDir: string, origin: string | undefined): Promise<string> {
     const { storage, clock, logger } = this.#dependencies;
     const all = await readCatalog(storage, clock);
-    const choice = origin === undefined ? await this.#choose(all) : choiceOf(origin);
+    const choice = origin === undefined ? await this.#choose(all, dataDir) : choiceOf(origin);
     const { cluster, moment, revisionBump } = choice;
     const timelines = all.filter((timeline) => timeline.cluster === cluster);
     const { unixMs, index, revision } = await restoreBackup(
@@ -242,7 +245,7 @@ export class InitialRestore implements Restorer {
     }
   }
 
-  async #choose(readable: readonly Timeline[]): Promise<Choice> {
+  async #choose(readable: readonly Timeline[], dataDir: string): Promise<Choice> {
     const { storage, hiddenStorage, clock } = this.#dependencies;
     const hidden = await readCatalog(hiddenStorage, clock);
     const used = await withoutIdleTimelines(storage, readable);
@@ -253,7 +256,7 @@ export class InitialRestore implements Restorer {
     const moment = { unixMs: this.#options.unixMs };
     const isChosen = (timeline: Timeline): boolean => timeline.cluster === cluster;
     if (this.#options.cluster === '') {
-      checkNoRival(all, cluster);
+      await this.#checkNotCopy(readable, cluster, dataDir);
       this.#checkNotSucceeded(all, cluster);
     }
     const begun = all.filter((timeline) => isChosen(timeline) && hasBegun(timeline, moment));
@@ -273,6 +276,29 @@ export class InitialRestore implements Restorer {
     const alone = this.#options.initialMembers.slice(0, 1);
     const revisionBump = chooseRevisionBump(full.revision, newestRevisionOf(seen), alone);
     return { cluster, moment, revisionBump };
+  }
+
+  /** A restored cluster with an id of its own may be a mere copy, if its original has gone on beside it. */
+  async #checkNotCopy(all: readonly Timeline[], cluster: string, dataDir: string): Promise<void> {
+    const first = all.find((each) => each.cluster === cluster && each.fullBackups.length > 0);
+    const full = first?.fullBackups[0];
+    if (first === undefined || full === undefined) return;
+    const isLater = ({ unixMs }: BackupFile): boolean => timeName(unixMs) > first.name;
+    const beside = all.filter((each) => each.cluster !== cluster && hasFile(each, isLater));
+    if (beside.length === 0) return;
+    const { storage } = this.#dependencies;
+    // The directory of the restore is still free, and is removed again.
+    const state = await stateOfFullBackup(storage, full, dataDir, this.#dependencies).catch(
+      skipDamage,
+    );
+    const original = beside.find(({ marks }) =>
+      writersOf(marks).some((id) => descendsFrom(state?.record, id)),
+    );
+    if (original === undefined) return;
+    throw new BackupError(
+      `cluster ${cluster} was restored from cluster ${original.cluster}, which has saved there since: ` +
+        'set --initial-restore-cluster to the one that you want',
+    );
   }
 
   #checkNotSucceeded(all: readonly Timeline[], cluster: string): void {
@@ -311,22 +337,6 @@ export class InitialRestore implements Restorer {
       `cluster ${wanted} is not saved there: set --initial-restore-cluster to one of ${saved.join()}`,
     );
   }
-}
-
-/** A restored cluster with an id of its own may be a copy, if an older one has gone on beside it. */
-function checkNoRival(all: readonly Timeline[], cluster: string): void {
-  const first = all.find((each) => each.cluster === cluster);
-  if (first === undefined || newestRevisionOf([first]) < REVISION_STEP) return;
-  const older = new Set(all.slice(0, all.indexOf(first)).map((each) => each.cluster));
-  const rival = all.find(
-    (each) =>
-      older.has(each.cluster) && hasFile(each, ({ unixMs }) => timeName(unixMs) > first.name),
-  );
-  if (rival === undefined) return;
-  throw new BackupError(
-    `cluster ${cluster} was restored, and the older cluster ${rival.cluster} has saved there since: ` +
-      'set --initial-restore-cluster to the one that you want',
-  );
 }
 
 function checkHasFullBackup(all: readonly Timeline[], cluster: string): void {

@@ -121,6 +121,19 @@ for (const first of ['the original', 'the copy']) {
   });
 }
 
+test('so is one that writes before its original has written anything since its start', async () => {
+  const { storage, log } = await withCopy();
+  const cloned = Object.assign(logOf('aa', 0, log.provenance), { revision: log.revision });
+  cloned.entries.push(...log.entries);
+  const members = [start(storage, log), start(storage, cloned)];
+  await live(members, 1000);
+  cloned.elect();
+  await live(members, 1000);
+  log.write();
+  await live(members, SECOND_TRY_MS);
+  await assert.rejects(restored(storage), /two clusters have gone on/);
+});
+
 test('a cluster that is restored after a loss takes over without a conflict, also beside a member without a quorum', async () => {
   const { storage, original, copyLog } = await withCopy();
   original.cutOff(true);

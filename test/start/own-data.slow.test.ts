@@ -87,6 +87,22 @@ test('a first start does not choose between a cluster and its copy of another id
   assert.match(saidBy(cluster), /has saved there since: set --initial-restore-cluster/);
 });
 
+test('but it does beside an unrelated cluster at the same URL', async () => {
+  const cluster = new SimCluster({ names: ['a', 'b'], backup: 'restores' });
+  const { a, b } = cluster;
+  cluster.isSplit = true;
+  Object.assign(cluster.bucket?.options ?? {}, { retentionMs: 0 });
+  for (const machine of [a, b]) machine.configure(alone(machine));
+  await start(cluster, a, b);
+  for (const key of ['first', 'second']) {
+    for (const machine of [a, b]) await cluster.put(key, machine);
+    await cluster.run(SAVE_MS);
+    b.loseDisk();
+    await start(cluster, b);
+  }
+  assert.deepEqual(await cluster.keysAt(b), ['first', 'second']);
+});
+
 for (const hasRole of [false, true]) {
   test(`a backup without keys counts only if clients have written: ${hasRole}`, async () => {
     const cluster = new SimCluster({ names: ['a'], backup: 'saves' });
