@@ -77,6 +77,10 @@ describe('the commands do what they say, line by line, in', { concurrency: true 
     const shell = await shellInClone(t, backups);
     const examples = examplesOf(readFileSync(join(repositoryRoot, 'docs/backup.md'), 'utf8'));
     const { steps } = examples.find(({ heading }) => heading.includes('Rehearse')) ?? assert.fail();
+    // The default ports may be taken.
+    const urls =
+      'ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS=http://127.0.0.1:2379 ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2380';
+    await shell.run({ command: `export ${urls}`, expected: undefined });
     for (const step of steps) await shell.run(step);
   });
 });
