@@ -36,11 +36,14 @@ async function serving(size: number, options: SimClusterOptions = {}) {
     await cluster.run(5000);
     // New members share no entry with the backup at first, so the turn to save passes through all of them.
     const { revision = 0 } = at(0).server?.store ?? {};
-    await cluster.until(
-      () =>
-        cluster.bucket?.names.some((name) => (parseFileName(name)?.revision ?? 0) >= revision) ??
-        true,
-    );
+    await cluster.until(() => {
+      const files = cluster.bucket?.names.flatMap((name) => parseFileName(name) ?? []);
+      const saved = files?.find((file) => file.revision >= revision);
+      // A new timeline has its segments before its full backup.
+      return (
+        files?.some(({ kind, timeline }) => kind === 'full' && timeline === saved?.timeline) ?? true
+      );
+    });
     for (const machine of resizer.machines) machine.loseDisk();
     cluster.forgetHistory();
     cluster.startAll();
