@@ -35,6 +35,8 @@ export class Emergency {
       await mishaps.restoreTwice(recipe === 'restore the leader twice');
     else if (isRefusal(recipe)) {
       await new Refusals(this.#disaster, this.#stage).play(recipe);
+      // The members get time to start before the operator looks which of them serve.
+      await leaveAlone(this.#stage);
       clients.writesOn = () => true;
       await this.#complete(await this.#untilServing());
     } else await this.#strikeAndRecover();
