@@ -107,7 +107,7 @@ const MODULES = {
 /** The parts of the modules that make up a member, from the bottom up: each imports only those before it. */
 const ORDERS = {
   server: `options errors metrics member-marker kv state replication service-state own-requests snapshots
-    member-data member-snapshots peer-link space admission leadership backlog version membership apply backup-source
+    member-data member-snapshots peer-link space admission intake leadership backlog version membership apply backup-source
     raft-node replica leases services start-lines server index`,
   recovery: 'directory restore migration backup salvage',
 };

@@ -29,7 +29,7 @@ export function peerHandlerOf(
     },
     facts: () => factsOf(server, configured),
     room: (asksBack) => server.raft.space.answer(asksBack),
-    linkTested: () => server.raft.health.linkTested(),
+    linkTested: () => server.raft.tests.linkTested(),
     standing: (question) => server.standingAnswers.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),

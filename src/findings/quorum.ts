@@ -74,9 +74,7 @@ export function judgeQuorum(
     no_leader:
       !lacksQuorum && !(server.hasRecentLeader && !hasLostLeader(server)) && heldBackText(server),
     no_commits:
-      !lacksQuorum &&
-      commitsNothing(server) &&
-      `for ${Math.round(server.raft.health.uncommittedMs / 1000)} s`,
+      !lacksQuorum && commitsNothing(server) && `for ${Math.round(uncommittedMs(server) / 1000)} s`,
     members_down: !lacksQuorum && absent,
     witness_alone: witness?.state === 'alone' && '',
     witness_behind: inState('behind'),
@@ -91,8 +89,10 @@ export function judgeQuorum(
   return { verdict: `${count}; ${outlook}`, found };
 }
 
-const commitsNothing = ({ raft, options }: GuardedServer): boolean =>
-  raft.health.uncommittedMs >= requestTimeoutMs(options);
+const uncommittedMs = ({ raft, options }: GuardedServer): number =>
+  raft.intake.uncommittedTicks * options.tickMs;
+const commitsNothing = (server: GuardedServer): boolean =>
+  uncommittedMs(server) >= requestTimeoutMs(server.options);
 
 /** If the Raft log has no members yet, the member knows them only from its flags. */
 function judgeNewMember(server: GuardedServer): { verdict: string; found: Found } {

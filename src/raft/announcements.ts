@@ -13,7 +13,7 @@ import { type EntryId, type Message, MessageType, type NodeId, RaftState } from 
 
 // The leader.
 
-/** A follower understands announcements if it sends its durable index along. etcd and kvorum up to 0.3.0 do not. */
+/** A follower understands announcements if it sends its durable index along. An etcd does not. */
 export function noteFollower(core: RaftCore, message: Message): Progress | undefined {
   const progress = message.from === core.id ? undefined : core.tracker.get(message.from);
   if (progress !== undefined)

@@ -2,18 +2,17 @@
  * Fields that etcd neither sets nor reads in these messages, and what they mean between members of kvorum. An empty
  * field always means that the sender does not know the extension. docs/internals-raft.md explains each.
  *
- * | message | field | meaning | since |
- * |---|---|---|---|
- * | proposal | `term` | It may enter the log only in this term: its *stamp* | 0.5.0 |
- * | proposal, read request, heartbeat response | `index` | The sender's durable index. So it understands announcements | 0.4.0 |
- * | read request | `logTerm` | The sender's term. An etcd panics if it has to forward one with a `term` | 0.4.0 |
- * | heartbeat | `logTerm` | The term in which the leader honours stamps | 0.5.0 |
- * | heartbeat | `index` | The leader's commit index, which may be beyond the follower's log | 0.5.0 |
- * | heartbeat response | `commit` | A receipt | 0.5.0 |
- * | heartbeat response | `reject` | The sender gets no entries, but could store them. Used only where reports are missing | 0.5.0 |
- * | heartbeat and its response | `entries` | One entry with a report, which Raft does not read | 0.6.0 |
- * | append response of the leader | all | An announcement | 0.4.0 |
- * | second read response | `index` | A lower index for the same read | 0.4.0 |
+ * | message | field | meaning |
+ * |---|---|---|
+ * | proposal | `term` | It may enter the log only in this term: its *stamp* |
+ * | proposal, read request, heartbeat response | `index` | The sender's durable index. So it understands announcements |
+ * | read request | `logTerm` | The sender's term. An etcd panics if it has to forward one with a `term` |
+ * | heartbeat | `logTerm` | The term in which the leader honours stamps |
+ * | heartbeat | `index` | The leader's commit index, which may be beyond the follower's log |
+ * | heartbeat response | `commit` | A receipt |
+ * | heartbeat and its response | `entries` | One entry with a report, which Raft does not read |
+ * | append response of the leader | all | An announcement |
+ * | second read response | `index` | A lower index for the same read |
  */
 import { createMessage, type MessageFields } from './messages.js';
 import { EntryType, type Message, MessageType, type NodeId } from './types.js';
@@ -23,7 +22,6 @@ export const readerTermOf = ({ logTerm }: Message): number => logTerm;
 export const stampTermOf = ({ logTerm }: Message): number => logTerm;
 export const leaderCommitOf = ({ index }: Message): number => index;
 export const receiptOf = ({ commit }: Message): number => commit;
-export const saysStarved = ({ reject }: Message): boolean => reject;
 export const reportOf = ({ entries }: Message): Uint8Array | undefined => entries[0]?.data;
 
 export function heartbeat(
@@ -56,8 +54,4 @@ export function forwarded(
 export function withReport(message: Message, data: Uint8Array): Message {
   const entries = [{ type: EntryType.normal, term: 0, index: 0, data }];
   return createMessage({ ...message, entries });
-}
-
-export function withStarvedFlag(response: Message): Message {
-  return createMessage({ ...response, reject: true });
 }

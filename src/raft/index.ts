@@ -26,7 +26,7 @@ export {
   payloadsSizeBytes,
 } from './entry-size.js';
 export * from './errors.js';
-export { reportOf, saysStarved, withReport, withStarvedFlag } from './extensions.js';
+export { reportOf, withReport } from './extensions.js';
 export { MemoryStorage } from './memory-storage.js';
 export {
   createMessage,

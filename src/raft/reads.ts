@@ -96,7 +96,7 @@ function answerConfirmed(core: RaftCore, read: PendingRead): void {
   answer(core, request, index);
   const { provisional } = core.readOnly;
   if (index <= core.log.committed || provisional.length >= core.options.maxPendingReads) return;
-  // etcd and kvorum up to 0.3.0 have no use for a second answer.
+  // An etcd has no use for a second answer.
   if (request.from === NO_NODE || durableIndexOf(request) > 0) provisional.push(read);
 }
 

@@ -1,4 +1,7 @@
+import { Intake, type MemberHealth } from '../proto/generated/healthpb.js';
+import type { NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
+import type { OwnIntake } from './intake.js';
 import type { Health } from './leadership/health.js';
 import type { DiskMonitor } from './replication/disk-monitor.js';
 import type { RaftDriver } from './replication/raft-driver.js';
@@ -8,10 +11,11 @@ import { type Fitness, LEAVING_MS, type ServiceState } from './service-state.js'
 /** A member leaves so long before its memory would be full, so that the calls under way are still answered. */
 const LOOKAHEAD_MS = 2 * LEAVING_MS;
 const RETURNING_SHARE = 1 / 2;
-/** Each tick in which the link works takes this many off the count of ticks in which it did not. */
-const RECOVERY_PACE = 4;
+/** A link that loses large packets may pass the first bytes of each attempt, but not more than a jumbo frame. */
+const FLOWING_BYTES = 16 * 1024;
 
 export interface BacklogOptions {
+  readonly memberId: NodeId;
   readonly tickMs: number;
   readonly electionTicks: number;
   /** The time limit of a request. */
@@ -21,7 +25,8 @@ export interface BacklogOptions {
 export interface BacklogDependencies {
   readonly backend: Pick<Backend, 'consistentIndex' | 'unflushedShare'>;
   readonly disk: Pick<DiskMonitor, 'hangs' | 'isBusy'>;
-  readonly health: Pick<Health, 'storedIndex' | 'servedIndex' | 'isCutOff'>;
+  readonly health: Pick<Health, 'report' | 'hasLeader' | 'of' | 'heardCount'>;
+  readonly intake: Pick<OwnIntake, 'storedIndex' | 'hasAdvanced' | 'arrivedBytes' | 'hasWork'>;
   readonly service: Pick<ServiceState, 'report' | 'tick' | 'noQuorumMs'>;
   readonly driver: Pick<RaftDriver, 'node' | 'lastIndex' | 'aheadShare'>;
 }
@@ -46,7 +51,9 @@ export class Backlog {
   readonly #forApplying = new Wait();
   /** One for each tick of the last {@link LOOKAHEAD_MS}. */
   readonly #samples: { readonly share: number; readonly commitIndex: number }[] = [];
-  #cutOffTicks = 0;
+  /** Since this member has last followed: the ticks, and the bytes that have trickled in. */
+  #cutOff = { ticks: 0, bytes: 0 };
+  #heardCount = 0;
 
   constructor(options: BacklogOptions, dependencies: BacklogDependencies) {
     this.#options = options;
@@ -54,9 +61,10 @@ export class Backlog {
   }
 
   tick(): void {
-    const { driver, backend, disk, health, service } = this.#dependencies;
+    const { driver, backend, disk, intake, service } = this.#dependencies;
     const { isLeader, knownCommitIndex } = driver.node;
-    const { storedIndex, servedIndex, isCutOff } = health;
+    const { storedIndex } = intake;
+    const servedIndex = this.#servedIndex;
     const hasQuorum = servedIndex !== undefined;
     service.tick(this.#options, isLeader ? 'leader' : `${hasQuorum ? 'with' : 'without'} a quorum`);
 
@@ -71,13 +79,43 @@ export class Backlog {
     const waitedTicks = this.#forDisk.tick(storedIndex, servedIndex ?? newestIndex, isBusy);
     const isUnwell = isStuck || share >= RETURNING_SHARE;
     service.report('slow', this.#fitness(isNearlyFull || isStuck ? waitedTicks : 0, isUnwell));
+    this.#judgeLink(hasQuorum);
+  }
 
-    // A bad link works for a moment each time that its streams are opened again, so the count falls only gradually.
-    const { tickMs, timeoutMs } = this.#options;
-    const cutOffTicks = this.#cutOffTicks + (isCutOff ? Number(hasQuorum) : -RECOVERY_PACE);
-    this.#cutOffTicks = Math.max(0, Math.min(cutOffTicks, Math.ceil(timeoutMs / tickMs)));
-    if (service.noQuorumMs >= timeoutMs) this.#cutOffTicks = 0;
-    service.report('link', this.#fitness(this.#cutOffTicks, this.#cutOffTicks > 0));
+  /**
+   * The last entry that a quorum has stored without this follower; undefined unless such a quorum is known to serve. Under
+   * an etcd, this is the commit index.
+   */
+  get #servedIndex(): number | undefined {
+    const { health, driver } = this.#dependencies;
+    if (!health.hasLeader) return undefined;
+    if (health.report === undefined) return driver.node.knownCommitIndex;
+    const { members, quorumSize } = health.report;
+    const serves = ({ id, isLearner, intake }: MemberHealth): boolean =>
+      id !== this.#options.memberId && !isLearner && intake !== Intake.NONE;
+    const stored = members.filter(serves).map(({ storedIndex }) => storedIndex);
+    return stored.sort((a, b) => b - a)[quorumSize - 1];
+  }
+
+  /**
+   * Only what Raft sees counts here. A member follows if its log advances or a snapshot arrives, or if it lacks no
+   * committed entry and the leader hears it.
+   */
+  #judgeLink(hasQuorum: boolean): void {
+    const { driver, health, intake, service } = this.#dependencies;
+    const { memberId, tickMs, timeoutMs } = this.#options;
+    const { committedIndex, knownCommitIndex } = driver.node;
+    // A member that stutters reads many reports at once, and the last of them has not heard it.
+    const isHeard = health.heardCount > this.#heardCount || health.of(memberId)?.isHeard !== false;
+    this.#heardCount = health.heardCount;
+    const isCurrent = hasQuorum && isHeard && committedIndex >= knownCommitIndex;
+    const hasLeft = this.#cutOff.ticks * tickMs >= timeoutMs;
+    this.#cutOff.bytes += intake.arrivedBytes;
+    const receives = this.#cutOff.bytes > (hasLeft ? FLOWING_BYTES : 0);
+    if (intake.hasAdvanced || receives || isCurrent || service.noQuorumMs >= timeoutMs)
+      this.#cutOff = { ticks: 0, bytes: 0 };
+    else if (hasQuorum && !intake.hasWork) this.#cutOff.ticks++;
+    service.report('link', this.#fitness(this.#cutOff.ticks, this.#cutOff.ticks > 0));
   }
 
   #fitness(leftBehindTicks: number, isUnwell: boolean): Fitness {

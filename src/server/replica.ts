@@ -16,8 +16,11 @@ import { Admission } from './admission.js';
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
 import { Backlog } from './backlog.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './errors.js';
+import { OwnIntake } from './intake.js';
 import { Health } from './leadership/health.js';
+import { Lapses } from './leadership/lapses.js';
 import { Leadership } from './leadership/leadership.js';
+import { MemberTests } from './leadership/member-tests.js';
 import type { MemberData } from './member-data.js';
 import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
@@ -93,7 +96,9 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly backlog: Backlog;
   readonly space: SpaceMonitor;
   readonly service: ServiceState;
+  readonly intake: OwnIntake;
   readonly health: Health;
+  readonly tests: MemberTests;
   readonly leadership: Leadership;
   readonly #peerRooms: PeerRooms;
   readonly #admission: Admission;
@@ -160,13 +165,19 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const space = new SpaceMonitor(options.maxWals, { ...parts, others, service, owner: this });
     const admission = new Admission(MAX_WAITING_BYTES, { ...parts, space });
     const disk = new DiskMonitor(timing, parts);
-    const health = new Health(timing, { ...parts, disk, space, service, others });
+    const intake = new OwnIntake(electionTicks, parts);
+    const tests = new MemberTests(timing, { ...parts, disk, space });
+    const lapses = new Lapses(electionTimeoutMs, scope);
+    const signs = { disk, space, service, others, intake, tests, lapses };
+    const health = new Health(timing, { ...parts, ...signs });
     this.peers = peers;
     this.timeouts = timeouts;
     this.reads = reads;
     this.service = service;
     this.space = space;
+    this.intake = intake;
     this.health = health;
+    this.tests = tests;
     this.#peerRooms = others;
     this.#admission = admission;
     this.#diskMonitor = disk;
@@ -179,8 +190,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       },
       { ...parts, timeouts, admission },
     );
-    this.backlog = new Backlog(timing, { backend, disk, health, service, driver });
-    this.leadership = new Leadership(timing, { ...parts, health });
+    this.backlog = new Backlog(timing, { ...parts, ...signs, health });
+    this.leadership = new Leadership(timing, { ...parts, ...signs, health });
     this.#heartbeatMonitor = new HeartbeatMonitor(timing, { ...parts, clock: scope });
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
     driver.attach({ applier: this.#applyLoop, peers, reads, owner: this, admission });
@@ -302,7 +313,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   #tick(): void {
     this.#diskMonitor.tick();
-    this.health.tick();
+    if (!this.health.tick()) return;
     this.backlog.tick();
     this.leadership.tick();
   }

@@ -26,10 +26,7 @@ const CAUSES = {
 export type ServiceCause = keyof typeof CAUSES;
 const IN_ORDER = Object.keys(CAUSES) as ServiceCause[];
 
-/**
- * The cause that another member reports. The default is `slow`: kvorum 0.5 names no cause, and a later version may name
- * an unknown one.
- */
+/** The cause that another member reports. The default is `slow`, because a later version may name an unknown one. */
 export const causeNamed = (name: string | undefined): ServiceCause =>
   IN_ORDER.find((cause) => cause === name) ?? 'slow';
 
@@ -39,7 +36,8 @@ export type Fitness = 'cannot follow' | 'unwell' | 'follows';
 /**
  * Whether a running member serves clients. One that does not counts as stopped, but goes on with Raft. It leaves when it knows
  * that a quorum serves and it cannot follow. It returns when it has caught up, when it leads, or when it has known of no such
- * quorum for the time limit of a request: its clients then have nowhere better to go.
+ * quorum for the time limit of a request: its clients then have nowhere better to go. If only its link was bad, it returns as soon
+ * as it follows, like a member that has never left.
  */
 export class ServiceState {
   readonly #logger: Logger;
@@ -97,6 +95,8 @@ export class ServiceState {
     this.#fitness.set(cause, fitness);
     if (fitness === 'cannot follow' && this.#noQuorumMs === 0)
       this.set(this.isOut ? this.#phase : 'leaving', cause);
+    const isOnlyCause = this.#causes.size === 1 && this.#causes.has(cause);
+    if (cause === 'link' && fitness === 'follows' && isOnlyCause) this.set('serving');
   }
 
   /** `timeoutMs` is the time limit of a request. */

@@ -173,21 +173,6 @@ trap(
   async () => hangDuringSnapshot(await start(SHORT_LOG)),
 );
 
-test('it lets a snapshot arrive at a kvorum 0.5.0, which says meanwhile that it gets no entries', async (context) => {
-  const scene = await start(SHORT_LOG);
-  const { memberId } = serverOf(scene.follower);
-  const { sending } = Health.prototype;
-  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
-    if (message.from !== memberId) return sending.call(this, message);
-    const node = scene.follower.server?.raft.driver.node;
-    return {
-      ...message,
-      reject: node !== undefined && node.committedIndex < node.knownCommitIndex,
-    };
-  });
-  await hangDuringSnapshot(scene);
-});
-
 test('it gives way if the snapshot breaks on its way, and its files cannot be removed', async (context) => {
   const scene = await start(SHORT_LOG);
   const { cluster, leader, follower, third, load } = scene;
@@ -228,44 +213,4 @@ test('it stays for reads if its successor may not campaign', async () => {
   await assertReadsGoOn(scene);
   serverOf(third).raft.driver.allowCampaigns(true, 'disk hangs');
   assert.ok((await load(1000, () => [third])).longestMs < 3000);
-});
-
-test('it gives way if that member is a kvorum 0.5.0, once it says that it could store entries', async (context) => {
-  const scene = await start(SHORT_LOG);
-  const { leader, follower, third, load } = scene;
-  const { memberId } = serverOf(follower);
-  const { sending } = Health.prototype;
-  let reject = false;
-  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
-    return message.from === memberId ? { ...message, reject } : sending.call(this, message);
-  });
-  follower.kill();
-  await load(3000, () => [third]);
-  await hangLeader(scene);
-  follower.start();
-  await assertReadsGoOn(scene);
-  assert.ok(serverOf(leader).isLeader);
-  reject = true;
-  assert.ok((await load(1000, () => [third])).longestMs < 2000);
-});
-
-test('if it is a kvorum 0.5.0, that member tells it once it could store entries', async (context) => {
-  const { sending } = Health.prototype;
-  const lastResponses = new Map<bigint, Message>();
-  context.mock.method(Health.prototype, 'sending', function (this: Health, message: Message) {
-    if (message.type === MessageType.heartbeat) return message;
-    const response = sending.call(this, message);
-    lastResponses.set(message.from, response);
-    return response;
-  });
-  // Only the flag is observed, so the leader does not act on it.
-  context.mock.method(RaftDriver.prototype, 'transferLeader', () => {});
-  const { cluster, follower, third } = await startWithTwoHungDisks();
-  const flags = () =>
-    [follower, third].map((machine) => lastResponses.get(serverOf(machine).memberId)?.reject);
-  await cluster.run(3000);
-  assert.deepEqual(flags(), [false, false]);
-  follower.disk.heal();
-  await cluster.run(1000);
-  assert.deepEqual(flags(), [true, false]);
 });

@@ -1,5 +1,6 @@
 /** Who should lead, as a pure function. docs/internals-raft.md has the rules in words. */
 import { Intake, type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
+import { dials, type Lapses } from './lapses.js';
 
 /**
  * A successor's disk must be this many times as quick as the leader's, because disks of one kind take turns at being
@@ -31,6 +32,7 @@ export interface Situation {
   readonly isTested: boolean;
   /** A transfer to this member has just failed, so an equally good member is preferred. */
   readonly failedId: bigint;
+  readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs'>;
 }
 
 export type Reason = 'must go' | 'disk' | 'commits nothing' | 'space' | 'link' | 'priority';
@@ -40,12 +42,14 @@ export interface Choice {
   readonly reason: Reason;
   /** The successor may never get the end of the leader's log, and is elected without it. */
   readonly isForced: boolean;
+  /** In a transfer for a link: the voters that only the successor reaches. */
+  readonly forIds: readonly bigint[];
 }
 
-/** Undefined if the leader should stay. */
-export function chooseLeader(situation: Situation): Choice | undefined {
+/** The possible successors, the best one first. None if the leader should stay. */
+export function chooseLeader(situation: Situation): Choice[] {
   const leader = situation.members.find(({ id }) => id === situation.leaderId);
-  if (leader === undefined) return undefined;
+  if (leader === undefined) return [];
   const prospects = new Prospects(situation, leader);
   const choices = situation.members.flatMap((member) => {
     // The member may lack the end of the log because of its link, or because the leader's uncommitted entries fill its
@@ -55,11 +59,12 @@ export function chooseLeader(situation: Situation): Choice | undefined {
     const isElectable = prospects.isElectable(member, isForced);
     const counts = isElectable || (situation.isLastChance && prospects.mayTry(member));
     const reason = counts && prospects.advantageOf(member);
-    const rank = reason ? [Number(isElectable), ...prospects.rankOf(member)] : [];
-    return reason ? { id: member.id, reason, isForced, rank } : [];
+    if (!reason) return [];
+    const rank = [Number(isElectable), ...prospects.rankOf(member)];
+    const forIds = reason === 'link' ? prospects.gainedBy(member) : [];
+    return { id: member.id, reason, isForced, forIds, rank };
   });
-  const [best] = choices.sort((a, b) => compare(b.rank, a.rank));
-  return best && { id: best.id, reason: best.reason, isForced: best.isForced };
+  return choices.sort((a, b) => compare(b.rank, a.rank));
 }
 
 /** What each member could do as the leader. */
@@ -109,7 +114,7 @@ class Prospects {
    * one, so the leadership cannot move in a circle.
    */
   advantageOf(member: MemberHealth): Reason | undefined {
-    const { mustGo, betterOff, electionTimeoutMs } = this.#situation;
+    const { mustGo, betterOff, electionTimeoutMs, lapses } = this.#situation;
     const leader = this.#leader;
     if (mustGo) return 'must go';
     if (!this.commits(member)) return undefined;
@@ -119,8 +124,10 @@ class Prospects {
     const isSlower =
       member.walStallMs > Math.max(leader.walStallMs, electionTimeoutMs / WRITES_PER_SEGMENT);
     const isWorse = member.isBehind || isSlower || member.room < leader.room;
-    if (!member.isReported || isWorse) return undefined;
-    const gain = this.#servedCount(member) - this.#servedCount(leader);
+    if (!member.isReported || isWorse || !lapses.isWell(member.id)) return undefined;
+    const served = this.#servedBy(member);
+    const lost = this.#servedBy(leader).filter((voter) => !served.includes(voter));
+    const gain = this.gainedBy(member).length - lost.length;
     if (gain !== 0) return gain > 0 ? 'link' : undefined;
     const isLost = (other: MemberHealth): boolean =>
       this.#areLinked(leader, other) && !this.#areLinked(member, other);
@@ -133,7 +140,8 @@ class Prospects {
       Number(this.commits(member)),
       -member.intake,
       member.room,
-      this.#servedCount(member),
+      Number(this.#situation.lapses.isWell(member.id)),
+      this.#servedBy(member).length,
       Number(member.id !== this.#situation.failedId),
       Number(member.isReported),
       member.priority,
@@ -142,14 +150,23 @@ class Prospects {
     ];
   }
 
-  /** How many voters `member` would serve as leader. Besides a link, each must be able to dial it, to forward lease renewals. */
-  #servedCount(member: MemberHealth): number {
-    const dials = ({ id, isReported, connected, reached }: MemberHealth): boolean =>
-      id === member.id ||
-      !isReported ||
-      connected.includes(member.id) ||
-      reached.includes(member.id);
-    return this.#votersAt(member).filter(dials).length;
+  /**
+   * The voters that `member` would serve, and the leader does not. One that is missed must have passed a test with
+   * `member`, and one whose own disk fails, or for which the leadership has already moved, does not count.
+   */
+  gainedBy(member: MemberHealth): bigint[] {
+    const served = this.#servedBy(this.#leader);
+    const gains = (voter: MemberHealth): boolean =>
+      !served.includes(voter) &&
+      (voter.intake !== Intake.NONE || hasPassed(member, voter)) &&
+      voter.room > 0 &&
+      !voter.diskHangs &&
+      this.#situation.lapses.patienceMs(voter.id) < Infinity;
+    return this.#servedBy(member).flatMap((voter) => (gains(voter) ? voter.id : []));
+  }
+
+  #servedBy(member: MemberHealth): MemberHealth[] {
+    return this.#votersAt(member).filter((voter) => dials(voter, member.id));
   }
 
   #hasQuorum(member: MemberHealth, counts: (voter: MemberHealth) => boolean): boolean {
@@ -169,12 +186,11 @@ class Prospects {
    */
   #areLinked(a: MemberHealth, b: MemberHealth): boolean {
     const { isTested, mustGo } = this.#situation;
-    if (a === b) return true;
-    const hasPassed = isTested && (a.reached.includes(b.id) || b.reached.includes(a.id));
+    if (a === b || hasPassed(a, b)) return true;
     if (a === this.#leader || b === this.#leader)
-      return hasPassed || (a.intake !== Intake.NONE && b.intake !== Intake.NONE);
+      return a.intake !== Intake.NONE && b.intake !== Intake.NONE;
     if (!a.isReported && !b.isReported) return a.isHeard && b.isHeard;
-    if (isTested && !mustGo) return hasPassed;
+    if (isTested && !mustGo) return false;
     return a.connected.includes(b.id) || b.connected.includes(a.id);
   }
 
@@ -189,6 +205,8 @@ class Prospects {
   }
 }
 
+const hasPassed = (a: MemberHealth, b: MemberHealth): boolean =>
+  a.reached.includes(b.id) || b.reached.includes(a.id);
 const logOf = ({ logTerm, logIndex }: MemberHealth): number[] => [logTerm, logIndex];
 const stallMsOf = (member: MemberHealth): number =>
   Math.max(member.walStallMs, member.storeStallMs);

@@ -1,43 +1,46 @@
 import type { Member } from '../../membership/index.js';
-import { Intake, type MemberHealth, WalSpeed } from '../../proto/generated/healthpb.js';
+import {
+  Intake,
+  type MemberHealth,
+  newMemberHealth,
+  WalSpeed,
+} from '../../proto/generated/healthpb.js';
 import type { NodeId, RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
 import { Wait } from '../replication/wait.js';
-import type { LinkTests } from './link-tests.js';
+import type { PeerRooms } from '../space/peer-rooms.js';
+import type { MemberTests } from './member-tests.js';
+
+export const ROOMS = { full: 0, tight: 1, ample: 2 };
 
 export interface FollowersDependencies {
   readonly node: Pick<RaftView, 'term' | 'lastIndex' | 'matchIndex'>;
-  readonly peers: Pick<PeerLink, 'partialBytesFrom'>;
-  readonly links: Pick<LinkTests, 'hasFailed'>;
-  /** The health to assume for a member that sends no report. */
-  readonly assume: (member: Member, isHeard: boolean) => MemberHealth;
+  readonly peers: Pick<PeerLink, 'partialBytesFrom' | 'activeSinceMs'>;
+  readonly tests: Pick<MemberTests, 'hasFailed'>;
+  readonly others: Pick<PeerRooms, 'all'>;
 }
 
-interface Follower {
+class Follower {
   report: MemberHealth | undefined;
-  /** Since this tick its responses have come without a report. */
-  unreportedSinceTick: number;
-  /** It runs 0.5.0, and says that it gets no entries while the leader's disk hangs. */
-  waitsForDisk: boolean;
-  silentTicks: number;
-  partialBytes: number;
-  readonly acknowledgement: Wait;
-  /** Its link should be tested. */
-  isInDoubt: boolean;
-  /**
-   * Set when a link test fails while nothing arrives, and cleared when a test passes. Small messages may get
-   * through meanwhile.
-   */
-  isLinkBroken: boolean;
-  healedCount: number;
+  /** How many of the leader's reports it has answered without one. */
+  unreportedCount = 0;
+  silentTicks = Infinity;
+  /** For how long it has been silent, or has got none of the entries that it lacks. */
+  missedTicks = 0;
+  /** For how long it has lacked entries, and has acknowledged none. */
+  stalledTicks = 0;
+  match = 0;
+  partialBytes: number | undefined;
+  readonly acknowledgement = new Wait();
+  isLinkBroken = false;
+  healedCount = 0;
 }
 
-/** What a leader knows of the other members in one term. */
+/** What a leader knows of the other members in one term. An acknowledgement outranks every report and test. */
 export class Followers {
   readonly #electionTicks: number;
   readonly #dependencies: FollowersDependencies;
-  readonly #followers = new Map<NodeId, Follower>();
-  #ticks = 0;
+  #followers = new Map<NodeId, Follower>();
 
   constructor(electionTicks: number, dependencies: FollowersDependencies) {
     this.#electionTicks = electionTicks;
@@ -45,78 +48,80 @@ export class Followers {
   }
 
   /** A member has answered a heartbeat. */
-  heard(id: NodeId, report: MemberHealth | undefined, waitsForDisk: boolean): void {
+  heard(id: NodeId, report: MemberHealth | undefined): void {
     const follower = this.#followers.get(id);
     if (follower === undefined) return;
     follower.silentTicks = 0;
-    follower.waitsForDisk = waitsForDisk;
-    follower.unreportedSinceTick = report
-      ? Infinity
-      : Math.min(follower.unreportedSinceTick, this.#ticks);
-    // Only one response in each tick has a report. If none has had one for an election timeout, the member now runs
-    // an older version.
-    const isOutdated = this.#ticks - follower.unreportedSinceTick > this.#electionTicks;
-    if (report !== undefined || isOutdated) follower.report = report;
+    if (report !== undefined) Object.assign(follower, { report, unreportedCount: 0 });
   }
 
-  /**
-   * Whether the link to `id` should be tested. False for half an election timeout, because a new leader has heard
-   * nobody yet.
-   */
-  isInDoubt(id: NodeId): boolean {
-    return this.#ticks > this.#electionTicks / 2 && this.#followers.get(id)?.isInDoubt === true;
+  /** Counts a tick. Returns whether all have answered the last heartbeat. */
+  tick(): boolean {
+    let haveAnswered = true;
+    for (const follower of this.#followers.values())
+      if (++follower.silentTicks > 1) haveAnswered = false;
+    return haveAnswered;
+  }
+
+  isMissed(id: NodeId): boolean {
+    return (this.#followers.get(id)?.missedTicks ?? 0) > 0;
   }
 
   healedCount(id: NodeId): number {
     return this.#followers.get(id)?.healedCount ?? 0;
   }
 
-  tick(members: readonly Member[]): MemberHealth[] {
-    this.#ticks++;
-    for (const id of this.#followers.keys())
-      if (!members.some((member) => member.id === id)) this.#followers.delete(id);
-    return members.map((member) => this.#tickOne(member));
+  clear(): void {
+    this.#followers.clear();
   }
 
-  #tickOne(member: Member): MemberHealth {
-    const { node, peers, links, assume } = this.#dependencies;
+  /** The health to assume for a member that sends no report. */
+  assume({ id, isLearner }: Member, isHeard: boolean): MemberHealth {
+    const isOut = this.#dependencies.others.all.find((other) => other.id === id)?.isOutOfService;
+    const intake = isHeard ? Intake.CURRENT : Intake.NONE;
+    const known = { id, isLearner, isHeard, mayLead: isHeard && !isOut, intake, room: ROOMS.ample };
+    return { ...newMemberHealth(), ...known };
+  }
+
+  judge(members: readonly Member[]): MemberHealth[] {
+    const known = this.#followers;
+    this.#followers = new Map();
+    return members.map((member) => this.#judgeOne(member, known.get(member.id) ?? new Follower()));
+  }
+
+  #judgeOne(member: Member, follower: Follower): MemberHealth {
+    const { node, peers, tests } = this.#dependencies;
     const { id, isLearner } = member;
-    const partialBytes = peers.partialBytesFrom(id);
-    const follower = this.#followers.get(id) ?? {
-      report: undefined,
-      unreportedSinceTick: Infinity,
-      waitsForDisk: false,
-      silentTicks: Infinity,
-      partialBytes,
-      acknowledgement: new Wait(),
-      isInDoubt: false,
-      isLinkBroken: false,
-      healedCount: 0,
-    };
     this.#followers.set(id, follower);
-    // Bytes of a large message count as a sign of life, because heartbeat responses may wait behind a large
-    // proposal.
-    follower.silentTicks = partialBytes === follower.partialBytes ? follower.silentTicks + 1 : 0;
-    follower.partialBytes = partialBytes;
+    const [match, partialBytes] = [node.matchIndex(id) ?? 0, peers.partialBytesFrom(id)];
+    const acknowledges = match > follower.match;
+    // Heartbeat responses may wait behind a large proposal.
+    if (acknowledges || partialBytes > (follower.partialBytes ?? Infinity))
+      follower.silentTicks = 0;
+    Object.assign(follower, { match, partialBytes });
+    follower.stalledTicks = acknowledges || match >= node.lastIndex ? 0 : follower.stalledTicks + 1;
+    follower.acknowledgement.tick(match, node.lastIndex);
     const isHeard = follower.silentTicks <= this.#electionTicks / 2;
-    const match = node.matchIndex(id) ?? 0;
-    const waitedTicks = follower.acknowledgement.tick(match, node.lastIndex);
-    // Allow two election timeouts, because an acknowledgement waits for up to two writes to the WAL.
-    const lags = follower.acknowledgement.usualTicks >= 2 * this.#electionTicks;
-    const { report } = follower;
-    // Without a report, only a link test shows whether the member waits for its link or for its disk.
-    const mayBeStarved = report ? report.intake === Intake.NONE : waitedTicks > this.#electionTicks;
-    const isMissed = !isHeard || mayBeStarved;
-    const isLinkBroken = links.hasFailed(id) && (isMissed || follower.isLinkBroken);
+    // An etcd has taken its place.
+    if (isHeard && ++follower.unreportedCount > this.#electionTicks) follower.report = undefined;
+
+    const { report, stalledTicks } = follower;
+    const waits = report ? report.intake === Intake.NONE : stalledTicks > this.#electionTicks;
+    follower.missedTicks = !isHeard || (waits && stalledTicks > 0) ? follower.missedTicks + 1 : 0;
+    const isDown = tests.hasFailed(id) || peers.activeSinceMs(id) === undefined;
+    const isSuspect = follower.missedTicks > 0 && isDown;
+    const isLinkBroken = isSuspect && follower.missedTicks > this.#electionTicks;
     if (follower.isLinkBroken && !isLinkBroken) follower.healedCount++;
     follower.isLinkBroken = isLinkBroken;
-    follower.isInDoubt = isMissed || isLinkBroken;
-    if (!isHeard) return { ...assume(member, false), isLinkBroken };
-    const isStarved =
-      follower.waitsForDisk || (mayBeStarved && (report !== undefined || isLinkBroken));
+    if (!isHeard) return { ...this.assume(member, false), isLinkBroken };
+
+    // An etcd does not say whether it waits for its link or for its disk. While large messages pass, it is the disk.
+    const isStarved = report ? follower.missedTicks > 0 : isSuspect;
+    // Allow two election timeouts, because an acknowledgement waits for up to two writes to the WAL.
+    const lags = follower.acknowledgement.usualTicks >= 2 * this.#electionTicks;
     const laggingOrCurrent = lags ? Intake.LAGGING : Intake.CURRENT;
     const known = report ?? {
-      ...assume(member, true),
+      ...this.assume(member, true),
       wal: lags && !isStarved ? WalSpeed.TOO_SLOW : WalSpeed.QUICK,
       logTerm: match > 0 ? node.term : 0,
       logIndex: match,

@@ -1,20 +1,17 @@
 import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { backOffMs, type Scope } from '../../base/scope.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
-import type { MemberHealth } from '../../proto/generated/healthpb.js';
 import { NO_NODE, type RaftView } from '../../raft/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { SpaceDecision } from '../space/space-state.js';
 import { type Choice, chooseLeader, type Reason, type Situation } from './choose-leader.js';
-import type { Health } from './health.js';
+import type { Health, HealthOptions } from './health.js';
+import { type Lapses, pauseMs } from './lapses.js';
+import type { MemberTests } from './member-tests.js';
 
-/**
- * The pauses between a member's own transfers, in election timeouts. A failed transfer blocks writes for one timeout.
- */
-const PAUSES = { first: 5, longest: 60 };
-/** If the leader sends no reports, how often a member with a priority asks for the leader's priority. */
+/** How often a member with a priority asks an etcd for the leadership. */
 const PRIORITY_CHECK_MS = 5000;
 
 const BECAUSE: Record<Reason, string> = {
@@ -26,15 +23,9 @@ const BECAUSE: Record<Reason, string> = {
   priority: 'another member has a higher priority',
 };
 
-export interface LeadershipOptions {
-  readonly memberId: bigint;
-  readonly tickMs: number;
-  /** After so many ticks Raft cancels a transfer. */
-  readonly electionTicks: number;
+export interface LeadershipOptions extends HealthOptions {
   /** How long a client waits for a transfer. */
   readonly timeoutMs: number;
-  /** `--leader-priority` */
-  readonly priority: number;
 }
 
 export interface LeadershipDependencies {
@@ -43,25 +34,27 @@ export interface LeadershipDependencies {
   readonly cluster: Pick<Cluster, 'member' | 'votingMembers' | 'quorumSize'>;
   readonly driver: Pick<RaftDriver, 'transferLeader'>;
   readonly node: Pick<RaftView, 'isLeader' | 'leader' | 'leadsAlone' | 'hasStandIn'>;
-  readonly health: Pick<Health, 'members' | 'lacksReports' | 'test'>;
+  readonly health: Pick<Health, 'members' | 'lacksReports'>;
+  readonly tests: Pick<MemberTests, 'ask'>;
+  readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs' | 'movedFor'>;
   readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
-  readonly queries: Pick<ClusterQueries, 'fact' | 'testLink'>;
+  readonly queries: Pick<ClusterQueries, 'testLink'>;
 }
 
 /**
  * Makes every transfer of the leadership. Unless a client names the successor, `chooseLeader` picks it, in three steps:
  *
- * 1. At each tick, the leader looks for a member that might be better, without any test.
+ * 1. At each tick, the leader looks for members that might be better, and assumes that what is untested works.
  * 2. While there is one, all members test their WALs and links, and the leader chooses again with the results.
  * 3. If its own disk hangs or is short of space, the leader hands over at once. Any other reason must last for an
- *    election timeout, so that the leader's own tests can refute it.
+ *    election timeout, with the same successor and for the same members, so that Raft or a test can refute it.
  */
 export class Leadership {
   readonly #options: LeadershipOptions;
   readonly #dependencies: LeadershipDependencies;
   readonly #electionTimeoutMs: number;
-  /** For how long there has been a better member. */
-  #betterTicks = 0;
+  /** For how many ticks each of these choices has held. */
+  #heldTicks = new Map<string, number>();
   /** The number of transfers that are under way. */
   #awaitedCount = 0;
   #failedId = NO_NODE;
@@ -80,14 +73,21 @@ export class Leadership {
   }
 
   tick(): void {
-    const { node, health } = this.#dependencies;
-    const mayHaveBetter = node.isLeader && this.#isFree && this.#choose({}) !== undefined;
-    if (mayHaveBetter) health.test();
-    const choice = mayHaveBetter ? this.#choose({ isTested: true }) : undefined;
-    this.#betterTicks = choice === undefined ? 0 : this.#betterTicks + 1;
-    const isOwnTrouble = choice?.reason === 'disk' || choice?.reason === 'space';
-    if (choice && (isOwnTrouble || this.#betterTicks > this.#options.electionTicks))
-      void this.#handOver(choice);
+    const { node, tests, lapses } = this.#dependencies;
+    const keyOf = ({ id, forIds }: Choice): string => `${id} for ${forIds}`;
+    const keys = node.isLeader && this.#isFree ? this.#choose({}).map(keyOf) : [];
+    this.#heldTicks = new Map(keys.map((key) => [key, (this.#heldTicks.get(key) ?? 0) + 1]));
+    if (keys.length === 0) return;
+    tests.ask();
+    const [choice] = this.#choose({ isTested: true });
+    if (choice === undefined) return;
+    const heldMs = (this.#heldTicks.get(keyOf(choice)) ?? 0) * this.#options.tickMs;
+    const patiences = [
+      this.#electionTimeoutMs,
+      ...choice.forIds.map((id) => lapses.patienceMs(id)),
+    ];
+    const isOwnTrouble = choice.reason === 'disk' || choice.reason === 'space';
+    if (isOwnTrouble || heldMs > Math.max(...patiences)) void this.#handOver(choice);
   }
 
   /**
@@ -141,50 +141,36 @@ export class Leadership {
    * The leader gives up only after two ticks, because a new leader knows nothing about the others until then.
    */
   async #successorOf(id: bigint): Promise<Choice | undefined> {
-    const { scope, node, health } = this.#dependencies;
+    const { scope, node, tests } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
-    const lastChance = (): Choice | undefined => this.#choose({ mustGo: true, isLastChance: true });
+    const lastChance = (): Choice | undefined =>
+      this.#choose({ mustGo: true, isLastChance: true })[0];
     for (let ticks = 0; node.isLeader && node.leader === id; ticks++) {
-      const choice = this.#choose({ mustGo: true, isTested: true });
+      const [choice] = this.#choose({ mustGo: true, isTested: true });
       if (choice !== undefined) return choice;
       if (ticks > electionTicks + 2 || (ticks >= 2 && lastChance() === undefined)) break;
-      health.test();
+      tests.ask();
       await scope.sleep(tickMs);
     }
     return lastChance();
   }
 
-  /** An etcd or a kvorum up to 0.5.0 does not hand over for a priority, but it does when it is asked. */
+  /** An etcd does not hand over for a priority, but it does when it is asked. Large messages must pass to all voters. */
   async #claimPriority(): Promise<void> {
     const { cluster, node, health, queries } = this.#dependencies;
     const { leader } = node;
-    const urls = cluster.member(leader)?.peerUrls;
     const mayClaim = (): boolean => node.leader === leader && health.lacksReports && this.#isFree;
-    if (urls === undefined || !mayClaim()) return;
-    const facts = [queries.fact(urls, 'leaderPriority'), queries.fact(urls, 'reachable')] as const;
-    const [priority = 0, reachable] = await Promise.all(facts).catch(() => [Infinity] as const);
-    if (priority >= this.#options.priority || !mayClaim()) return;
-    const withPriority = (member: MemberHealth): MemberHealth =>
-      member.id === leader ? { ...member, priority } : member;
-    const all = health.members((id) => id === leader || reachable?.includes(id) !== false);
-    const choice = this.#choose({ members: all.map(withPriority) });
+    const [choice] = mayClaim() ? this.#choose({}) : [];
     if (choice?.id !== this.#options.memberId) return;
-    if (!(await this.#reachesAll(choice.id)) || !mayClaim()) return;
+    const others = cluster.votingMembers().filter(({ id }) => id !== choice.id);
+    const tests = await Promise.allSettled(
+      others.map(({ peerUrls }) => queries.testLink(peerUrls)),
+    );
+    if (tests.some(({ status }) => status === 'rejected') || !mayClaim()) return;
     const before = this.#recent;
     await this.#handOver(choice);
     // A successful claim starts no pause, so that this member can hand the leadership over again at once.
     if (node.isLeader) this.#recent = before;
-  }
-
-  /** Whether large messages pass to all voters that this member is connected with. */
-  async #reachesAll(ownId: bigint): Promise<boolean> {
-    const { cluster, health, queries } = this.#dependencies;
-    const { connected = [] } = health.members().find(({ id }) => id === ownId) ?? {};
-    const voters = cluster.votingMembers().filter(({ id }) => connected.includes(id));
-    const tests = await Promise.allSettled(
-      voters.map(({ peerUrls }) => queries.testLink(peerUrls)),
-    );
-    return tests.every(({ status }) => status === 'fulfilled');
   }
 
   get #isFree(): boolean {
@@ -192,10 +178,10 @@ export class Leadership {
     return this.#awaitedCount === 0 && scope.nowMs() >= this.#recent.pausedUntilMs;
   }
 
-  #choose(given: Partial<Situation>): Choice | undefined {
-    const { cluster, node, health, room } = this.#dependencies;
+  #choose(given: Partial<Situation>): Choice[] {
+    const { cluster, node, health, room, lapses } = this.#dependencies;
     // While this member leads alone, the witness would not let the other voter lead.
-    if (node.leadsAlone) return undefined;
+    if (node.leadsAlone) return [];
     return chooseLeader({
       members: health.members(),
       leaderId: node.leader,
@@ -207,18 +193,20 @@ export class Leadership {
       isTested: false,
       isLastChance: false,
       failedId: this.#failedId,
+      lapses,
       ...given,
     });
   }
 
+  /** Another transfer follows only after a pause, because one that fails blocks writes for an election timeout. */
   async #handOver(choice: Choice): Promise<void> {
-    const { scope, logger } = this.#dependencies;
-    const firstMs = PAUSES.first * this.#electionTimeoutMs;
-    const longestMs = PAUSES.longest * this.#electionTimeoutMs;
+    const { scope, logger, lapses } = this.#dependencies;
+    const longestMs = pauseMs(this.#electionTimeoutMs, Infinity);
     const isSoon = scope.nowMs() < this.#recent.pausedUntilMs + 2 * longestMs;
     const count = isSoon ? this.#recent.count + 1 : 1;
-    const pausedUntilMs = scope.nowMs() + backOffMs({ firstMs, longestMs }, count);
+    const pausedUntilMs = scope.nowMs() + pauseMs(this.#electionTimeoutMs, count);
     this.#recent = { count, pausedUntilMs };
+    for (const id of choice.forIds) lapses.movedFor(id);
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
@@ -228,7 +216,10 @@ export class Leadership {
     });
   }
 
-  async #transfer({ id, isForced }: Omit<Choice, 'reason'>, timeoutMs: number): Promise<void> {
+  async #transfer(
+    { id, isForced }: Pick<Choice, 'id' | 'isForced'>,
+    timeoutMs: number,
+  ): Promise<void> {
     const { scope, driver, node, logger } = this.#dependencies;
     const { memberId, tickMs } = this.#options;
     const fields = { 'local-member-id': formatId(memberId), 'transferee-member-id': formatId(id) };

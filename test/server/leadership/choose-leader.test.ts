@@ -23,6 +23,7 @@ const situationOf = (members: MemberHealth[], given: Partial<Situation>): Situat
   isTested: true,
   isLastChance: false,
   failedId: 0n,
+  lapses: { isWell: () => true, patienceMs: () => 0 },
   ...given,
 });
 
@@ -36,7 +37,7 @@ function choose(changes: Changes[], given: Partial<Situation> = {}): string {
       ...each,
     }),
   );
-  const choice = chooseLeader(situationOf(members, given));
+  const [choice] = chooseLeader(situationOf(members, given));
   return choice ? `${choice.id}: ${choice.reason}${choice.isForced ? ', forced' : ''}` : 'stays';
 }
 
@@ -145,6 +146,23 @@ describe('a link that passes nothing', () => {
     assert.equal(choose([{}, { ...undialed, reached: [1n, 3n] }, {}]), 'stays');
   });
 
+  it('moves nothing before a test with the missed member has passed', () => {
+    assert.equal(choose([{}, UNHEARD, { reached: [] }], { isTested: false }), 'stays');
+  });
+
+  it('moves nothing for a member whose own disk fails, or for which it has moved', () => {
+    assert.equal(choose([{}, { ...STARVED, room: 0 }, {}]), 'stays');
+    assert.equal(choose([{}, { ...STARVED, ...HANGS }, {}]), 'stays');
+    const lapses = { isWell: () => true, patienceMs: () => Infinity };
+    assert.equal(choose([{}, UNHEARD, {}], { lapses }), 'stays');
+  });
+
+  it('moves nothing to a member that the leader has missed lately', () => {
+    const lapses = { isWell: (id: bigint) => id !== 3n, patienceMs: () => 0 };
+    assert.equal(choose([{}, UNHEARD, {}], { lapses }), 'stays');
+    assert.equal(choose([{}, {}, { priority: 1 }], { lapses }), 'stays');
+  });
+
   it('is not a slow link', () => {
     const receiving = { intake: Intake.LAGGING, logIndex: 5 };
     assert.equal(choose([{}, receiving, receiving]), 'stays');
@@ -193,7 +211,7 @@ it('whatever the links, disks and priorities are, the leadership moves at most t
             ...(!isHeard && UNHEARD),
           });
         });
-        leaderId = chooseLeader(situationOf(members, { leaderId: leader }))?.id;
+        leaderId = chooseLeader(situationOf(members, { leaderId: leader }))[0]?.id;
         if (leaderId !== undefined) leaders.push(leaderId);
         assert.ok(leaders.length <= 3, leaders.join());
       }

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Member } from '../../../src/membership/index.js';
 import type { MemberHealth } from '../../../src/proto/generated/healthpb.js';
+import { Lapses } from '../../../src/server/leadership/lapses.js';
 import { Leadership } from '../../../src/server/leadership/leadership.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -50,13 +51,11 @@ function createLeadership(
       cluster,
       node: raft,
       driver: { transferLeader: (transferee) => void raft.transferees.push(transferee) },
-      health: {
-        members: () => members.map(healthOf),
-        lacksReports: false,
-        test: () => void raft.testCount++,
-      },
+      health: { members: () => members.map(healthOf), lacksReports: false },
+      tests: { ask: () => void raft.testCount++ },
+      lapses: new Lapses(1000, clock),
       room: { decision: { betterOff: [] } },
-      queries: { fact: () => assert.fail('nobody has a priority'), testLink: () => assert.fail() },
+      queries: { testLink: () => assert.fail('nobody has a priority') },
     },
   );
   clock.setInterval(() => leadership.tick(), 100);
@@ -201,6 +200,20 @@ describe('a leader that has a better member', () => {
     heard.set(2n, { priority: 1 });
     await after(clock, 1100, forever);
     assert.deepEqual(raft.transferees, [2n]);
+  });
+
+  it('counts that time anew for another successor', async () => {
+    const heard = preferred();
+    const { clock, raft } = createLeadership(heard, members);
+    for (const [better, other] of [
+      [3n, 2n],
+      [2n, 3n],
+      [3n, 2n],
+    ] as const) {
+      await after(clock, 900, forever);
+      heard.set(better, { priority: 1 }).set(other, {});
+    }
+    assert.deepEqual(raft.transferees, []);
   });
 
   it('pauses longer after each transfer, up to a minute', async () => {

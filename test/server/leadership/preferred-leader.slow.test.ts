@@ -73,13 +73,15 @@ for (const sendsReports of [true, false]) {
     it('hands over without a pause if it commits nothing right after it has taken over', async (context) => {
       const { cluster, follower, leader, third, leads, load } = await startPreferred(context);
       await cluster.until(leads);
+      // A follower repeats only the writes that it has sent after the leader's first heartbeat.
+      await cluster.run(100);
       for (const { name } of [leader, third]) cluster.network.loseLarge(follower.name, name);
       context.mock.restoreAll();
       assert.ok((await load(1000, () => [third], 4000)).longestMs < 4000);
       assert.ok(!leads());
     });
 
-    it('leaves a member that it does not reach its leader, unless that has lost it too', async (context) => {
+    it('leaves a member that it does not reach its leader, unless that reports having lost it too', async (context) => {
       const { cluster, third, leads } = await startPreferred(
         context,
         ({ cluster, follower, third }) => cluster.network.cut(follower.name, third.name),
@@ -88,7 +90,7 @@ for (const sendsReports of [true, false]) {
       assert.ok(!leads());
       third.kill();
       await cluster.run(7000);
-      assert.ok(leads());
+      assert.equal(leads(), sendsReports);
     });
   });
 }

@@ -146,12 +146,14 @@ test('a leader with a wrong MTU hands over to members that send no reports', asy
   assert.ok((await load(1000, () => [follower, third], LARGE_BYTES)).longestMs < 50);
 });
 
-test('a member whose large messages do not reach the leader leaves service once', async () => {
-  const { cluster, leader, follower, third, load, serving } = await start();
-  for (const { name } of [leader, third]) cluster.network.loseLarge(follower.name, name);
-  await load(40_000, () => serving().filter((each) => each === follower), LARGE_BYTES);
+test('a member that the leader does not hear leaves service, but not while its log advances', async () => {
+  const { cluster, leader, follower, third, load } = await start();
+  for (const { name } of [leader, third]) cluster.network.silence(follower.name, name);
+  await load(8000, () => [leader]);
+  assert.equal(serverOf(follower).raft.driver.lastIndex, serverOf(leader).raft.driver.lastIndex);
+  assert.ok(!serverOf(follower).isOutOfService);
+  await cluster.run(8000);
   assert.ok(serverOf(follower).isOutOfService);
-  assert.equal(cluster.log.filter((line) => line.includes('is out of service')).length, 1);
 });
 
 test('a snapshot that a wrong MTU has kept back for minutes follows soon after the repair', async () => {
@@ -184,7 +186,7 @@ test('a member whose link was bad, and then cut, stays in service when all is re
   for (const seed of [1, 2, 3]) {
     const { cluster, leader, follower, third, load } = await start({}, { seed });
     for (const { name } of [leader, third]) cluster.network.silence(follower.name, name);
-    await load(10_000, () => [leader]);
+    await cluster.run(10_000);
     for (const { name } of [leader, third]) cluster.network.cutSilently(follower.name, name);
     await load(12_000, () => [leader]);
     cluster.network.healAll();
@@ -193,7 +195,7 @@ test('a member whose link was bad, and then cut, stays in service when all is re
   }
 });
 
-test('the last report of a member does not outlast its rollback to a version without reports', async (context) => {
+test('the last report of a member does not outlast its return to etcd', async (context) => {
   const { cluster, leader, follower, third, load, wrongMtu, serving } = await startWatched();
   const { memberId } = serverOf(follower);
   wrongMtu(follower, leader, third);
@@ -223,7 +225,7 @@ test('a vote that waits long for its disk starts no further election', async () 
     const { term } = serverOf(leader);
     for (const { disk } of cluster.machines) disk.flushMs = 900;
     // The votes wait behind a test of the WAL.
-    for (const machine of cluster.machines) serverOf(machine).raft.health.test();
+    for (const machine of cluster.machines) serverOf(machine).raft.tests.ask();
     serverOf(leader).raft.driver.transferLeader(serverOf(follower).memberId);
     await cluster.run(6000);
     assert.deepEqual([serverOf(follower).isLeader, serverOf(follower).term], [true, term + 1]);

@@ -13,6 +13,7 @@ import {
   ProposalDroppedError,
   RawNode,
 } from '../../../src/raft/index.js';
+import { Lapses } from '../../../src/server/leadership/lapses.js';
 import { Leadership } from '../../../src/server/leadership/leadership.js';
 import { ConfChangeApplier, MembershipChanges } from '../../../src/server/membership/index.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
@@ -103,12 +104,11 @@ class GroupMember {
         cluster,
         driver,
         node,
-        health: { members, lacksReports: true, test() {} },
+        health: { members, lacksReports: true },
+        tests: { ask() {} },
+        lapses: new Lapses(ELECTION_TICKS * TICK_MS, clock),
         room: { decision: { betterOff: [] } },
-        queries: {
-          fact: () => Promise.reject(new Error('nobody has a priority')),
-          testLink: () => Promise.reject(new Error('unused')),
-        },
+        queries: { testLink: () => Promise.reject(new Error('nobody has a priority')) },
       },
     );
     this.changes = new MembershipChanges(
