@@ -39,6 +39,7 @@ async function connected() {
     process.serve((request, response) => response.end(Buffer.alloc(Number(request.url?.slice(1)))));
     return {
       events,
+      life: clock,
       statistics: () => transport.statistics(otherId) ?? assert.fail(),
       isActive: () => transport.activeSinceMs(otherId) !== undefined,
       send(type: MessageType, index: number, sizeBytes: number) {
@@ -143,4 +144,60 @@ test('on a slow link, heartbeats pass and the receiver sees a large message grow
     assert.equal(Reflect.get(b.statistics(), 'partialBytes'), partialBytes);
   }
   assert.deepEqual(b.events, [2, 1]);
+});
+
+test('a distant link delays each message by the same time', async () => {
+  const { scheduler, network, a, b } = await connected();
+  network.delay('a', 'b', 300);
+  for (const index of [1, 2, 3]) a.send(MessageType.append, index, LARGE);
+  await scheduler.run(290);
+  assert.deepEqual(b.events, []);
+  await scheduler.run(20);
+  assert.deepEqual(b.events, [1, 2, 3]);
+  assert.equal(await a.ask(0, 0), true);
+  network.delay('b', 'a', 800);
+  assert.equal(await a.ask(0, 0), false);
+});
+
+test('lost packets stall a stream, and only a long stall loses messages', async () => {
+  const { scheduler, network, a, b } = await connected();
+  const indexes = Array.from({ length: 50 }, (_, index) => index);
+  network.losePackets('a', 'b', 10);
+  for (const index of indexes) a.send(MessageType.append, index, LARGE);
+  await scheduler.run(100);
+  assert.ok(b.events.length < indexes.length);
+  await scheduler.run(4000);
+  assert.deepEqual(b.events.splice(0), indexes);
+  network.losePackets('a', 'b', 100);
+  a.send(MessageType.append, 50, SMALL);
+  await scheduler.run(5300);
+  assert.deepEqual([a.events, b.events], [['unreachable'], ['reopened']]);
+});
+
+test('a link that refuses new connections carries streams, and requests from its other end', async () => {
+  const { network, a, b } = await connected();
+  network.refuseNew('a', 'b');
+  a.send(MessageType.append, 1, LARGE);
+  assert.deepEqual([await a.ask(0, 0), await b.ask(0, 0), b.events], [false, true, [1]]);
+  network.heal('a', 'b');
+  assert.deepEqual([await a.ask(0, 0), network.isWhole], [true, true]);
+});
+
+test('a stalled process answers late, and loses its streams after 5 s', async () => {
+  const { scheduler, network, a, b } = await connected();
+  const stall = (durationMs: number): void => {
+    network.setStalled('b', true);
+    b.life.hold();
+    scheduler.after(durationMs, () => {
+      network.setStalled('b', false);
+      b.life.goOn();
+    });
+  };
+  stall(500);
+  assert.equal(await a.ask(0, 0), true);
+  stall(6000);
+  await scheduler.run(5200);
+  assert.equal(a.isActive(), false);
+  await scheduler.run(1000);
+  assert.deepEqual([a.isActive(), a.events], [true, ['reopened']]);
 });

@@ -2,11 +2,13 @@ import type { RequestListener } from 'node:http';
 import { LINK_PATH } from '../../src/peer/index.js';
 import type { Message } from '../../src/raft/index.js';
 import type { Dice } from '../support/dice.js';
+import { Arrivals } from './arrivals.js';
 import type { HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
 import {
   type ConnectionEnds,
   type LinkFault,
+  latenessMs,
   passes,
   SimConnection,
   STREAM_TIMEOUT_MS,
@@ -44,6 +46,9 @@ export class SimNetwork {
   readonly #arrivals = new Map<string, number>();
   /** By `asker>asked`: when the last lost question for facts, or test of the link, times out. */
   readonly #awaitedUntilMs = new Map<string, number>();
+  /** Since when each stuttering machine's process has stood still. */
+  readonly #stalledSinceMs = new Map<string, number>();
+  readonly arrivals: Arrivals;
   /** The longest that a message takes, in ms. */
   latencyMs = 2;
   /** Messages of Raft's that get lost, in percent. */
@@ -56,6 +61,7 @@ export class SimNetwork {
   constructor(dice: Dice, scheduler: Scheduler) {
     this.#dice = dice;
     this.#scheduler = scheduler;
+    this.arrivals = new Arrivals(scheduler);
   }
 
   /** Nothing gets from one machine to another any more. All connections between them break at once, with an error. */
@@ -91,6 +97,38 @@ export class SimNetwork {
     this.#addFault(from, to, { bytesPerMs });
   }
 
+  delay(from: string, to: string, delayMs: number): void {
+    this.#addFault(from, to, { delayMs });
+  }
+
+  losePackets(from: string, to: string, lostPacketsPercent: number): void {
+    this.#addFault(from, to, { lostPacketsPercent });
+  }
+
+  refuseNew(from: string, to: string): void {
+    this.#addFault(from, to, { refusesNew: true });
+  }
+
+  /**
+   * A machine's process stands still while its kernel goes on. Unlike at a paused machine, requests wait for it, and
+   * the others give its streams up.
+   */
+  setStalled(name: string, isStalled: boolean): void {
+    if (!isStalled) this.#stalledSinceMs.delete(name);
+    else this.#stalledSinceMs.getOrInsert(name, this.#scheduler.nowMs);
+  }
+
+  endStalls(): void {
+    this.#stalledSinceMs.clear();
+  }
+
+  /** Undefined unless the process at this host is stalled. */
+  stalledForMs(host: string): number | undefined {
+    if (this.#stalledSinceMs.size === 0) return undefined;
+    const sinceMs = this.#stalledSinceMs.get(machineAt(host));
+    return sinceMs === undefined ? undefined : this.#scheduler.nowMs - sinceMs;
+  }
+
   #addFault(from: string, to: string, fault: LinkFault): void {
     this.#faults.set(`${from}>${to}`, { ...this.faultOf(from, to), ...fault });
   }
@@ -118,8 +156,21 @@ export class SimNetwork {
     return sizeBytes / (this.faultOf(from, to)?.bytesPerMs ?? Infinity);
   }
 
+  /** What distance and packet loss add to {@link delayMs}. */
+  latenessMs(from: string, to: string, sizeBytes: number): number {
+    return latenessMs(this.faultOf(from, to), sizeBytes, this.#dice);
+  }
+
   connect(ends: ConnectionEnds): SimConnection {
-    return new SimConnection(this.#scheduler, ends);
+    return new SimConnection(this.#scheduler, this.#dice, ends);
+  }
+
+  /** Ends the faults between two machines, in both directions. */
+  heal(one: string, other: string): void {
+    for (const link of [`${one}>${other}`, `${other}>${one}`]) {
+      this.#cut.delete(link);
+      this.#faults.delete(link);
+    }
   }
 
   healAll(): void {

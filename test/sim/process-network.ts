@@ -11,6 +11,7 @@ import {
 } from '../../src/peer/index.js';
 import { askHandler, type HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
+import { RETRANSMIT_MS } from './links.js';
 import type { Listening, Question, SimNetwork } from './network.js';
 import { SimTransport } from './transport.js';
 
@@ -73,7 +74,8 @@ export class ProcessNetwork implements PeerNetwork {
           };
           const delayMs =
             this.#network.delayMs(`${this.#host}>${url.host}?`) +
-            this.#network.transferMs(this.#host, url.host, sizeOf(request));
+            this.#network.transferMs(this.#host, url.host, sizeOf(request)) +
+            this.#latenessMs(url.host, request);
           this.#life.later(delayMs, () => this.#deliver(url.host, request, end));
         }),
       close() {
@@ -83,11 +85,23 @@ export class ProcessNetwork implements PeerNetwork {
     };
   }
 
+  /** That of a request, or of its answer. */
+  #latenessMs(host: string, request: Question, answer?: Answer): number {
+    const [from, to] = answer ? [host, this.#host] : [this.#host, host];
+    const latenessMs = this.#network.latenessMs(from, to, sizeOf(answer ?? request));
+    if (latenessMs > RETRANSMIT_MS) this.#network.noteLost(this.#host, host, request);
+    return latenessMs;
+  }
+
   #deliver(host: string, request: Question, end: (answer?: Answer, code?: string) => void): void {
     const network = this.#network;
     const asked = network.reach(this.#host, host);
     const isLost = !network.carries(this.#host, host, sizeOf(request));
-    if (asked === undefined || asked.life.isHeld || isLost) {
+    const arrives = asked !== undefined && !isLost;
+    if (arrives && network.faultOf(this.#host, host)?.refusesNew) end(undefined, 'ECONNREFUSED');
+    else if (arrives && asked.life.isHeld && network.stalledForMs(host) !== undefined) {
+      asked.life.meet(() => this.#deliver(host, request, end));
+    } else if (!arrives || asked.life.isHeld) {
       if (network.refuses(this.#host, host)) end(undefined, 'ECONNREFUSED');
       else network.noteLost(this.#host, host, request);
     } else if (asked.handler === undefined) {
@@ -100,7 +114,7 @@ export class ProcessNetwork implements PeerNetwork {
         if (isReached && network.carries(host, this.#host, sizeBytes)) {
           const transferMs = network.transferMs(host, this.#host, sizeBytes);
           const delayMs = network.delayMs(`${host}>${this.#host}!`) + transferMs;
-          this.#life.later(delayMs, () => end(answer));
+          this.#life.later(delayMs + this.#latenessMs(host, request, answer), () => end(answer));
         } else network.noteLost(this.#host, host, request);
       });
     }

@@ -14,7 +14,7 @@ import { toSettings } from '../../src/peer/options.js';
 import { type Message, MessageType, type NodeId } from '../../src/raft/index.js';
 import { askHandler } from './http-exchange.js';
 import type { Life } from './life.js';
-import { RETRANSMIT_MS, type SimConnection, STREAM_TIMEOUT_MS } from './links.js';
+import { isLate, PART_MS, RETRANSMIT_MS, type SimConnection, STREAM_TIMEOUT_MS } from './links.js';
 import type { Listening, SimNetwork } from './network.js';
 
 /** How often a member looks whom it reaches. */
@@ -136,6 +136,7 @@ export class SimTransport implements RaftTransport {
       if (target === undefined || isLost) this.#lost(message.to);
       else if (target.transport !== undefined) {
         const { transport } = target;
+        this.#network.arrivals.noteMessage(this.#options.memberId, message.to);
         target.life.meet(() => transport.receive(bytes, this));
       }
     });
@@ -190,12 +191,16 @@ export class SimTransport implements RaftTransport {
     const peer = this.#peers.get(message.to);
     if (peer === undefined) throw new PeerRequestError('member not found');
     const bytes = encodeMessage(message);
+    const { refusesNew, bytesPerMs = Infinity } =
+      this.#network.faultOf(this.#host, peer.host) ?? {};
+    if (refusesNew) throw new PeerRequestError('connection refused');
     await this.#pass(peer, bytes.length);
     const target = this.#reached(peer);
     const { transport } = target;
     if (transport === undefined || transport.#isStopped) throw new PeerRequestError('stopped');
     transport.#hearHeaders(this);
-    const taken = transport.#take(decodeMessage(bytes), pieces, (sizeBytes) =>
+    const parts = pieces.flatMap((piece) => split(piece, Math.ceil(PART_MS * bytesPerMs)));
+    const taken = transport.#take(decodeMessage(bytes), parts, (sizeBytes) =>
       this.#pass(peer, sizeBytes, target),
     );
     await Promise.race([taken, endOf(target.life)]);
@@ -208,8 +213,19 @@ export class SimTransport implements RaftTransport {
       network.delayMs(`${this.#host}>${peer.host} snapshot`) +
       network.transferMs(this.#host, peer.host, sizeBytes);
     await new Promise<void>((resolve) => network.after(delayMs, resolve));
+    // Pieces follow each other closely, so only the first waits for a link's delay.
+    const sharedMs = sameAs ? (network.faultOf(this.#host, peer.host)?.delayMs ?? 0) : 0;
+    const lateMs = network.latenessMs(this.#host, peer.host, sizeBytes) - sharedMs;
+    const isStalled = (ms: number): boolean =>
+      (ms < lateMs && isLate(network.faultOf(this.#host, peer.host))) ||
+      network.stalledForMs(this.#host) !== undefined ||
+      network.stalledForMs(peer.host) !== undefined;
     // TCP joins a snapshot's pieces into full packets, so a link that loses large packets stops small pieces too.
-    for (let ms = 0; !network.carries(this.#host, peer.host, Infinity); ms += RETRANSMIT_MS) {
+    for (
+      let ms = 0;
+      isStalled(ms) || !network.carries(this.#host, peer.host, Infinity);
+      ms += RETRANSMIT_MS
+    ) {
       if (ms >= SNAPSHOT_TIMEOUT_MS || !this.#life.isAlive)
         throw new PeerRequestError('i/o timeout');
       await new Promise<void>((resolve) => network.after(RETRANSMIT_MS, resolve));
@@ -232,9 +248,11 @@ export class SimTransport implements RaftTransport {
     pieces: readonly Buffer[],
     pass: (sizeBytes: number) => Promise<void>,
   ): Promise<void> {
+    const { arrivals } = this.#network;
     async function* database(): AsyncGenerator<Buffer> {
       for (const piece of pieces) {
         await pass(piece.length);
+        arrivals.noteSnapshotPiece(message.to);
         yield piece;
       }
     }
@@ -294,7 +312,8 @@ export class SimTransport implements RaftTransport {
 
   #look(): void {
     for (const [id, peer] of this.#peers) {
-      const silentMs = this.#network.silentForMs(peer.host, this.#host);
+      const silentMs =
+        this.#network.silentForMs(peer.host, this.#host) ?? this.#network.stalledForMs(peer.host);
       if (silentMs !== undefined && silentMs < STREAM_TIMEOUT_MS) continue;
       const target =
         silentMs === undefined ? this.#network.reach(this.#host, peer.host) : undefined;
@@ -351,6 +370,14 @@ export class SimTransport implements RaftTransport {
     const path = `/raft/stream/message/${this.#options.memberId.toString(16)}`;
     void askHandler(handler, { method: 'GET', path, headers, body: undefined });
   }
+}
+
+/** On a slow link, a receiver gets a large piece in parts. */
+function split(piece: Buffer, partBytes: number): Buffer[] {
+  if (piece.length <= partBytes) return [piece];
+  return Array.from({ length: Math.ceil(piece.length / partBytes) }, (_, part) =>
+    piece.subarray(part * partBytes, (part + 1) * partBytes),
+  );
 }
 
 function endOf(life: Life): Promise<never> {
