@@ -15,7 +15,7 @@ import { RECOVERY_FAULTS, recoveryWeights } from './recovery/faults.js';
 import type { Step } from './scenario.js';
 import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
-import { UNWELL_FAULTS } from './unwell/faults.js';
+import { RESTLESS_FAULTS, UNWELL_FAULTS } from './unwell/faults.js';
 import { WITNESS_FAULTS, WITNESS_WEIGHTS } from './witness-faults.js';
 
 /** A step lasts at most so much longer for a fault that has not come about. */
@@ -437,6 +437,7 @@ const FAULTS = {
   },
   ...KV_FAULTS,
   ...UNWELL_FAULTS,
+  ...RESTLESS_FAULTS,
   'nothing happens': { weight: 5, strike() {} },
 } satisfies Readonly<Record<string, Fault>>;
 

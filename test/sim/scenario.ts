@@ -3,7 +3,7 @@ import { Dice } from '../support/dice.js';
 import { drawLimits, type Limits } from '../support/limits.js';
 import type { FaultName } from './faults.js';
 import { AFTERSHOCKS, SMALL_THEMES, THEMES } from './themes.js';
-import { UNWELL_FAULT_NAMES } from './unwell/faults.js';
+import { RESTLESS_FAULT_NAMES, UNWELL_FAULT_NAMES } from './unwell/faults.js';
 
 /** Who may use a cluster, beside those who write, and one who watches everything. */
 export const READERS = [
@@ -116,6 +116,8 @@ const LEASE_HOLDERS_PERCENT = 30;
 const WATCH_PERCENT = 30;
 const QUOTAS_PERCENT = 15;
 const UNWELL_PERCENT = 20;
+/** Of the other runs. */
+const RESTLESS_PERCENT = 12;
 /** Streams time out after 5 s, and members leave service later still. */
 const UNWELL_STEP_MS = [200, 15_000] as const;
 /** Of the runs with small limits and the KV client, at least so many apply entries and stream ranges in several turns. */
@@ -142,9 +144,12 @@ export function scenarioOf(seed: number, given: Bias = {}): Scenario {
   // With dice of its own, so that all else stays as it was, and it meets every theme and feature.
   const dice = new Dice(`${seed} unwell`);
   const isFree = given.faults === undefined && given.steps === undefined;
-  if (!isFree || !dice.chance(UNWELL_PERCENT)) return drawn;
+  const isUnwell = dice.chance(UNWELL_PERCENT);
+  // A bias is made to find one thing soon, so it gets no restless fault.
+  const isRestless = !isUnwell && Object.keys(given).length === 0 && dice.chance(RESTLESS_PERCENT);
+  if (!isFree || !(isUnwell || isRestless)) return drawn;
   const extraStep = {
-    fault: dice.oneOf(UNWELL_FAULT_NAMES),
+    fault: dice.oneOf<FaultName>(isUnwell ? UNWELL_FAULT_NAMES : RESTLESS_FAULT_NAMES),
     durationMs: dice.exponential(UNWELL_STEP_MS),
     position: dice.below(drawn.steps + 1),
   };

@@ -8,6 +8,7 @@ import type { GuardedServer } from '../../src/start/index.js';
 import { Dice } from '../support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';
+import { FollowingCheck } from './following.js';
 import { checkClosed, Invariants, isDefect } from './invariants.js';
 import { SimMachine, type World } from './member.js';
 import { SimNetwork } from './network.js';
@@ -97,6 +98,7 @@ export class Simulation {
   readonly #operator: Operator;
   readonly #invariants = new Invariants();
   #service: ServiceCheck | undefined;
+  readonly #following: FollowingCheck;
   readonly #createMachine: (
     name: string,
     members: readonly string[],
@@ -115,6 +117,10 @@ export class Simulation {
     this.#pace = hasSmallLimits ? PACE.small : PACE.usual;
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
+    // `ServiceCheck` sees to it that members return.
+    this.#following = new FollowingCheck(scheduler, this.network.arrivals, {
+      checksReturns: false,
+    });
     this.witness = new SimWitness(
       dice,
       scheduler,
@@ -283,12 +289,17 @@ export class Simulation {
     this.#invariants.check(this.machines);
     this.#service ??= new ServiceCheck(this.scheduler, this.network);
     this.#service.check(this.machines);
+    this.#checkFollowing();
     if (this.has('root password') && !this.rescuer?.mayHaveLostUsers) checkClosed(this.machines);
     this.#checkPace();
     this.clients.check();
     const failure = this.#ledger?.failure ?? this.rescuer?.failure;
     if (failure !== undefined) throw failure;
     for (const standby of this.standbys) if (isDefect(standby.failure)) throw standby.failure;
+  }
+
+  #checkFollowing(): void {
+    this.#following.check(this.machines, ({ life }, text) => assert.fail(`${life} ${text}`));
   }
 
   /** Throws if members keep each other busy with nothing. */
@@ -395,6 +406,7 @@ export class Simulation {
   async recover(): Promise<void> {
     this.areFaultsOver = true;
     this.network.healAll();
+    this.network.endStalls();
     this.witness.heal();
     this.bucket?.heal();
     for (const machine of this.machines) {
@@ -500,8 +512,9 @@ export class Simulation {
   /** Lets time pass until all is as it should be; throws if that takes too long. */
   async #reach(isDone: () => boolean, complaint: string): Promise<void> {
     const isReached = await this.scheduler.runUntil(() => {
-      // This check measures times, so it must see each change when it happens.
+      // These checks measure times, so they must see each change when it happens.
       this.#service?.check(this.machines);
+      this.#checkFollowing();
       return isDone();
     }, RECOVERY_MS);
     this.check();

@@ -4,16 +4,22 @@ import { test } from 'node:test';
 import { sized } from '../support/size.js';
 import { FIXED_PLANS } from './unwell/fixed.js';
 import { judge } from './unwell/judge.js';
-import { describePlan, type Plan, planOf } from './unwell/plan.js';
+import { describePlan, type Plan, planOf, steadyPlanOf } from './unwell/plan.js';
 import { play, Scene } from './unwell/scene.js';
 
-const SEEDS = sized({ quick: 9, full: 90, long: 3000 });
+const STEADY_SEEDS = sized({ quick: 9, full: 90, long: 3000 });
+const SEEDS = sized({ quick: 6, full: 90, long: 3000 });
 
 async function assertPasses(plan: Plan): Promise<void> {
   assert.deepEqual(judge(plan, await play(plan)), []);
 }
 
 for (const [title, plan] of Object.entries(FIXED_PLANS)) test(title, () => assertPasses(plan));
+
+for (let seed = 1; seed <= STEADY_SEEDS; seed++) {
+  const plan = steadyPlanOf(seed);
+  test(`the rules hold for steady seed ${seed}: ${describePlan(plan)}`, () => assertPasses(plan));
+}
 
 for (let seed = 1; seed <= SEEDS; seed++) {
   const plan = planOf(seed);

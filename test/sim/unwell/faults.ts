@@ -3,6 +3,7 @@ import type { Dice } from '../../support/dice.js';
 import type { Fault } from '../fault.js';
 import type { SimMachine } from '../member.js';
 import type { SimNetwork } from '../network.js';
+import { drawRhythm, follow, STUTTER_MS } from './rhythm.js';
 
 const LASTS_MS = [1000, 20_000] as const;
 
@@ -60,4 +61,49 @@ export const UNWELL_FAULTS = {
   },
 } satisfies Readonly<Record<string, Fault>>;
 
+/** A table of their own, because a new line in the one above would change what its seeds draw. */
+export const RESTLESS_FAULTS = {
+  'its links lose packets': ofLinks(['out', 'in', 'both'], (network, dice) => {
+    const percent = dice.between(2, 40);
+    return (from, to) => network.losePackets(from, to, percent);
+  }),
+  'its links are narrow and long': ofLinks(['out', 'in', 'both'], (network, dice) => {
+    const [bytesPerMs, delayMs] = [dice.exponential([60, 6000]), dice.exponential([5, 200])];
+    return (from, to) => {
+      network.throttle(from, to, bytesPerMs);
+      network.delay(from, to, delayMs);
+    };
+  }),
+  'its links refuse new connections': ofLinks(
+    ['out', 'in', 'both'],
+    (network) => (from, to) => network.refuseNew(from, to),
+  ),
+  'it stutters': {
+    weight: 0,
+    strike(machine, simulation, dice) {
+      const { scheduler, network } = simulation;
+      const { process } = machine;
+      if (!process?.isAlive) return;
+      const set = (isOn: boolean): void => {
+        const standsStill = isOn && !simulation.areFaultsOver;
+        network.setStalled(machine.name, standsStill);
+        if (standsStill) process.hold();
+        else process.goOn();
+      };
+      const stop = follow(drawRhythm(dice, STUTTER_MS), { scheduler, dice }, set);
+      const end = (): void => {
+        cancel();
+        forget();
+        stop();
+        set(false);
+      };
+      const forget = process.atEnd(end);
+      const cancel = scheduler.after(dice.exponential(LASTS_MS), end);
+    },
+  },
+} satisfies Readonly<Record<string, Fault>>;
+
+export const RESTLESS_FAULT_NAMES = Object.keys(
+  RESTLESS_FAULTS,
+) as (keyof typeof RESTLESS_FAULTS)[];
 export const UNWELL_FAULT_NAMES = Object.keys(UNWELL_FAULTS) as (keyof typeof UNWELL_FAULTS)[];

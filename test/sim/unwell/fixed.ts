@@ -8,6 +8,13 @@ function scene(size: Plan['size'], troubles: Trouble[], rest: Partial<Plan> = {}
   return { seed: 1, size, troubles, loadAt: 'all', durationMs: DURATION_MS, ...rest };
 }
 
+/** As on a machine that swaps. */
+const stutter = (member: number): Trouble => ({
+  kind: 'stutter',
+  members: [member],
+  rhythm: { onMs: 2000, offMs: 300 },
+});
+
 export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
   'no call fails when the link between the leader and a follower is cut': scene(
     3,
@@ -108,4 +115,37 @@ export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
   'nothing changes when the link to one follower is slow': scene(3, [
     { kind: 'slow link', links: between(0, [1]) },
   ]),
+  'a follower that pauses once stays in service although no new connection can be made': scene(
+    3,
+    [
+      { kind: 'no new connections', links: [...between(0, [1, 2]), ...between(1, [2])] },
+      { kind: 'stutter', members: [1], rhythm: { onMs: 900, offMs: DURATION_MS } },
+    ],
+    { spared: [0, 1, 2] },
+  ),
+  'the leadership rests, and a lease expires, while a follower stutters': scene(3, [stutter(2)], {
+    spared: [0, 1],
+    leaseSeconds: 30,
+    durationMs: 75_000,
+  }),
+  'the leadership rests while a follower loses a third of its packets': scene(
+    3,
+    [{ kind: 'packet loss', links: between(2, [0, 1]), percent: 33 }],
+    { spared: [0, 1], leaseSeconds: 30, durationMs: 75_000 },
+  ),
+  'a follower stays in service and catches up when the leadership moves during its snapshot': scene(
+    3,
+    [],
+    {
+      behind: { member: 2, snapshotMs: 45_000 },
+      transfersAtMs: [3000],
+      loadAt: 'leader',
+      durationMs: 75_000,
+    },
+  ),
+  'one of five members gets a snapshot of a minute while another stutters': scene(5, [stutter(3)], {
+    behind: { member: 4, snapshotMs: 60_000 },
+    loadAt: 'leader',
+    durationMs: 100_000,
+  }),
 };

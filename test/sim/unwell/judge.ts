@@ -1,7 +1,7 @@
 /** Compares what was seen in a scene with what the oracle knows to be possible. */
 import { Oracle } from './oracle.js';
-import type { Plan } from './plan.js';
-import type { Call, Election, Observations } from './scene.js';
+import { LEASE_SECONDS, type Plan, SNAPSHOT_BYTES_PER_MS } from './plan.js';
+import type { Call, Election, Look, Observations } from './scene.js';
 
 const MOST_MOVES = 2;
 /** Writes resume within this time. It leaves room for two moves, and for the timeouts of streams before each. */
@@ -13,6 +13,12 @@ const AFTER_ELECTION_MS = 6000;
 const LEAVE_MS = 15_000;
 /** A quorum counts as serving for so long after it has acknowledged a write. */
 const SERVING_MS = 2000;
+/** A new leader adds an election timeout to each lease. It then has to notice the end, and to commit the revocation. */
+const REVOCATION_MS = 4000;
+/** What a snapshot takes beside the time of its values on the link: its start and installation, and other bytes. */
+const SNAPSHOT_EXTRA = { ms: 5000, share: 0.1 };
+/** A member has caught up when it has applied what any other had so many looks, or two seconds, before. */
+const CAUGHT_UP_LOOKS = 4;
 
 interface Case extends Observations {
   readonly plan: Plan;
@@ -29,6 +35,10 @@ const RULES = [
   writesResume,
   sparedMembersFailNoCall,
   leadershipSettles,
+  wellLeadersRest,
+  unrenewedLeaseExpires,
+  snapshotEnds,
+  followersServe,
   bestLeaderStays,
   slownessChangesNothing,
   starvedFollowersLeave,
@@ -37,12 +47,15 @@ const RULES = [
 ];
 
 function* writesResume({ plan, oracle, calls, looks, elections }: Case): Generator<string> {
-  if (!oracle.couldAnyLead) return;
-  const goOn = (among: readonly Call[]): boolean =>
-    longestGapMs(among, plan.durationMs) <= LONGEST_GAP_MS;
   const leader = looks.at(-1)?.leader;
-  if (leader === undefined || !goOn(calls)) {
-    const able = oracle.members.filter((member) => oracle.couldLead(member));
+  const able = oracle.members.filter((member) => oracle.couldLead(member));
+  if (!able.some((member) => member === leader || oracle.canBeTested(member))) return;
+  // A fault that comes back may hit another leader, so writes may have to resume more than once.
+  const gapMs = oracle.isSteady ? LONGEST_GAP_MS : RESUME_MS;
+  const goOn = (among: readonly Call[]): boolean =>
+    longestGapMs(among, RESUME_MS - gapMs, plan.durationMs) <= gapMs;
+  // The last look may fall into an election that such a fault has caused.
+  if ((leader === undefined && oracle.isSteady) || !goOn(calls)) {
     yield `writes do not resume or go on, although one of [${able}] could lead`;
     return;
   }
@@ -50,7 +63,7 @@ function* writesResume({ plan, oracle, calls, looks, elections }: Case): Generat
   if (plan.loadAt === 'all' && served.length < oracle.quorum)
     yield `writes go on only at [${served}], which is no quorum`;
   // The oracle cannot say how quick a quorum with a borderline disk is.
-  if (!oracle.couldLead(leader)) return;
+  if (leader === undefined || !oracle.couldLead(leader)) return;
   const sinceMs = Math.max(RESUME_MS, (elections.at(-1)?.atMs ?? 0) + AFTER_ELECTION_MS);
   const late = calls.filter(({ beganMs }) => beganMs >= sinceMs);
   for (const member of oracle.circleOf(leader))
@@ -63,15 +76,109 @@ function* sparedMembersFailNoCall({ plan, calls }: Case): Generator<string> {
 }
 
 function* leadershipSettles({ elections, oracle }: Case): Generator<string> {
-  const moves = elections.filter(
-    ({ leader, followsTransfer }, at) =>
-      leader !== (elections[at - 1]?.leader ?? 0) && (followsTransfer || oracle.couldAnyStay),
-  );
-  if (moves.length > MOST_MOVES) yield `the leadership moves ${moves.length} times: ${list(moves)}`;
+  if (!oracle.isSteady) return;
+  const counts = ({ followsTransfer }: Election): boolean => followsTransfer || oracle.couldAnyStay;
+  for (const moves of movesOf(elections, counts))
+    if (moves.length > MOST_MOVES)
+      yield `the leadership moves ${moves.length} times: ${list(moves)}`;
+}
+
+function* wellLeadersRest(found: Case): Generator<string> {
+  for (const moves of movesFromWellLeaders(found))
+    if (moves.length > MOST_MOVES)
+      yield `the leadership leaves a well leader with a well quorum ${moves.length} times: ${list(moves)}`;
+}
+
+function* unrenewedLeaseExpires(found: Case): Generator<string> {
+  const { leaseSeconds = LEASE_SECONDS } = found.plan;
+  for (const { sinceMs, looks } of restsOf(found)) {
+    const dueMs = sinceMs + leaseSeconds * 1000 + REVOCATION_MS;
+    const look = looks.findLast(({ atMs, hasLease }) => hasLease && atMs > dueMs);
+    if (look)
+      yield `a lease of ${leaseSeconds} s that nobody renews is there at ${time(look.atMs)}, although well members have led since ${time(sinceMs)}`;
+  }
+}
+
+/** Each rest leaves the time to send the whole store once. A snapshot of the leader before must not delay that. */
+function* snapshotEnds(found: Case): Generator<string> {
+  const { plan, oracle, looks: all, snapshotReceivers } = found;
+  if (plan.behind === undefined) return;
+  const { member, snapshotMs } = plan.behind;
+  const hasCaughtUp = ({ appliedIndexes }: Look, at: number): boolean => {
+    const before = all[Math.max(0, at - CAUGHT_UP_LOOKS)]?.appliedIndexes ?? [];
+    return (appliedIndexes[member] ?? 0) >= Math.max(...before);
+  };
+  const caughtUpMs = all.find(hasCaughtUp)?.atMs ?? Infinity;
+  if (caughtUpMs < Infinity && !snapshotReceivers.includes(member))
+    yield `${member} has caught up without a snapshot, so the scene shows nothing`;
+  for (const { sinceMs, leaders, looks } of restsOf(found)) {
+    const rates = leaders.map((leader) => oracle.snapshotBytesPerMs(leader, member) ?? 0);
+    const isDue = ({ atMs, writtenBytes }: Look): boolean =>
+      (atMs - sinceMs - SNAPSHOT_EXTRA.ms) * Math.min(...rates) >
+      (snapshotMs * SNAPSHOT_BYTES_PER_MS + writtenBytes) * (1 + SNAPSHOT_EXTRA.share);
+    const dueMs = looks.find(isDue)?.atMs ?? Infinity;
+    if (caughtUpMs <= dueMs) continue;
+    const when = caughtUpMs === Infinity ? 'never' : `only at ${time(caughtUpMs)}`;
+    yield `${member} catches up ${when}, although its link could carry everything from ${time(sinceMs)} to ${time(dueMs)}`;
+  }
+}
+
+function* followersServe({ wronglyOut }: Case): Generator<string> {
+  for (const [member, { atMs, text }] of wronglyOut) yield `at ${time(atMs)}, ${member} ${text}`;
+}
+
+/**
+ * The changes of the leader that count. The operator's do not, and since each may undo a move that was needed, it
+ * begins a new list.
+ */
+function movesOf(
+  elections: readonly Election[],
+  counts: (election: Election, former: number) => boolean,
+): Election[][] {
+  const lists: Election[][] = [[]];
+  for (const [at, election] of elections.entries()) {
+    const former = elections[at - 1]?.leader ?? 0;
+    if (election.isAskedFor) lists.push([]);
+    else if (election.leader !== former && counts(election, former)) lists.at(-1)?.push(election);
+  }
+  return lists;
+}
+
+const movesFromWellLeaders = ({ elections, oracle }: Case): Election[][] =>
+  movesOf(elections, (_, former) => oracle.couldLead(former));
+
+/** A time in which the leadership had to stay where it was. */
+interface Rest {
+  readonly sinceMs: number;
+  /** More than one only if it has moved all the same. */
+  readonly leaders: number[];
+  readonly looks: readonly Look[];
+}
+
+/** An election restarts leases and snapshots. So each begins a new rest, unless it is a move too many. */
+function restsOf(found: Case): Rest[] {
+  const { elections, looks, oracle } = found;
+  const excess = movesFromWellLeaders(found).flatMap((moves) => moves.slice(MOST_MOVES));
+  const rests = [{ sinceMs: 0, leaders: [0] }];
+  for (const election of elections) {
+    const { atMs, leader } = election;
+    if (excess.includes(election) && oracle.couldLead(leader)) rests.at(-1)?.leaders.push(leader);
+    else rests.push({ sinceMs: atMs, leaders: [leader] });
+  }
+  return rests
+    .map(({ sinceMs, leaders }, at) => {
+      const untilMs = rests[at + 1]?.sinceMs ?? Infinity;
+      return {
+        sinceMs,
+        leaders,
+        looks: looks.filter(({ atMs }) => atMs > sinceMs && atMs < untilMs),
+      };
+    })
+    .filter(({ leaders }) => leaders.every((leader) => oracle.couldLead(leader)));
 }
 
 function* bestLeaderStays(found: Case): Generator<string> {
-  if (!found.oracle.isFirstLeaderBest) return;
+  if (!found.oracle.isFirstLeaderBest || found.plan.transfersAtMs?.length) return;
   yield* leaderStays(found, 'nobody could do better');
   if (!found.oracle.knowsCommits) return;
   const reads = at(found.calls, 0).filter(({ kind }) => kind === 'read');
@@ -131,9 +238,9 @@ function* failures(calls: readonly Call[], where: string): Generator<string> {
   yield `${failedMs.length} of ${calls.length} calls fail ${where}, begun from ${period}`;
 }
 
-/** The longest time without an acknowledged write. A first gap that ends at {@link RESUME_MS} is just allowed. */
-function longestGapMs(calls: readonly Call[], endMs: number): number {
-  let [lastMs, longestMs] = [RESUME_MS - LONGEST_GAP_MS, 0];
+/** The longest time without an acknowledged write. */
+function longestGapMs(calls: readonly Call[], beginMs: number, endMs: number): number {
+  let [lastMs, longestMs] = [beginMs, 0];
   for (const ms of [...calls.filter(isGoodWrite).map(({ endedMs }) => endedMs), endMs]) {
     longestMs = Math.max(longestMs, ms - lastMs);
     lastMs = Math.max(lastMs, ms);

@@ -4,13 +4,14 @@
  *     --seed 1 --count 100       so many drawn scenes; without --seed, new ones
  *     --minutes 10               on and on
  *     --only 'wrong MTU'         only those whose description matches a regular expression
+ *     --steady                   only faults that hold still
  *     --fixed --count 5          the fixed scenes, each with so many timings; --only matches their titles
  *     --seed 17 --verbose        one again, with what its members say
  */
 import { parseArgs } from 'node:util';
 import { FIXED_PLANS } from './fixed.js';
 import { judge } from './judge.js';
-import { describePlan, type Plan, planOf } from './plan.js';
+import { describePlan, type Plan, planOf, steadyPlanOf } from './plan.js';
 import { play } from './scene.js';
 
 const { values } = parseArgs({
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     minutes: { type: 'string' },
     only: { type: 'string', default: '' },
     fixed: { type: 'boolean', default: false },
+    steady: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -27,7 +29,7 @@ const { values } = parseArgs({
 function plansOf(seed: number): [title: string, plan: Plan][] {
   if (values.fixed)
     return Object.entries(FIXED_PLANS).map(([title, plan]) => [title, { ...plan, seed }]);
-  const plan = planOf(seed);
+  const plan = values.steady ? steadyPlanOf(seed) : planOf(seed);
   return [[describePlan(plan), plan]];
 }
 

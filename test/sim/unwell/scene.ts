@@ -1,41 +1,25 @@
 /** Plays a plan, and records what clients and operators see. */
 import assert from 'node:assert/strict';
 import { KV, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
-import type { ServerOptions } from '../../../src/server/index.js';
-import { SimCluster } from '../../start/sim-cluster.js';
+import type { SimCluster } from '../../start/sim-cluster.js';
 import { useLimits } from '../../support/limits.js';
 import { SimClient } from '../client.js';
+import { FollowingCheck } from '../following.js';
 import type { SimMachine } from '../member.js';
-import { type LinkTrouble, membersOf, type Plan, type Trouble } from './plan.js';
+import { membersOf, type Plan, SLOW_BYTES_PER_MS, type Trouble, troublesOf } from './plan.js';
+import { LEASE_ID, setUp } from './set-up.js';
+import { Troubles } from './troubles.js';
 
-const MIB = 2 ** 20;
-/** The defaults, where the simulation would draw values that change who leads or how long a call takes. */
-const SERVER: Partial<ServerOptions> = {
-  electionTicks: 10,
-  preVote: true,
-  autoReplace: false,
-  batchesInFlight: 8,
-  maxUnappliedBytes: 8 * MIB,
-  logMemoryBytes: 4 * MIB,
-  backendBatchIntervalMs: 100,
-  backendBatchLimit: 2000,
-  // A member that is away for a minute may need a snapshot.
-  snapshotCount: 500,
-  snapshotCatchupEntries: 100,
-  checkpointDueBytes: MIB,
-  walSegmentBytes: MIB,
-  scrubIntervalMs: 0,
-};
 /** Each client writes and reads once in this time, and the operator looks at all members. */
 const ROUND_MS = 500;
 /** More than a link with a wrong MTU passes. */
 const VALUE = Buffer.alloc(3000);
-/** Twice the load of five members. */
-const SLOW_BYTES_PER_MS = 60;
 /** Where a link is slow, the leader now and then writes a value that takes three election timeouts on it. */
 const HUGE_VALUE = Buffer.alloc(3000 * SLOW_BYTES_PER_MS);
 const HUGE_EVERY_MS = 20_000;
 const RETURN_MS = 30_000;
+/** Longer than any stutter, so that the operator's call has ended only when the leader has answered it. */
+const TRANSFER_TIMEOUT_MS = 60_000;
 const key = Buffer.from('key');
 
 /** Times count from the beginning of the faults. */
@@ -53,6 +37,12 @@ export interface Look {
   /** The members that name it as their leader. */
   readonly followers: readonly number[];
   readonly outOfService: readonly number[];
+  /** Whether the leader has the lease that nobody renews. */
+  readonly hasLease: boolean;
+  /** The last entry that each member has applied. */
+  readonly appliedIndexes: readonly number[];
+  /** The values that clients have tried to write since the faults began. */
+  readonly writtenBytes: number;
 }
 
 export interface Election {
@@ -60,6 +50,8 @@ export interface Election {
   readonly leader: number;
   /** A member has begun a transfer since the election before. */
   readonly followsTransfer: boolean;
+  /** The operator has asked for this leader. */
+  readonly isAskedFor: boolean;
 }
 
 export interface Observations {
@@ -67,6 +59,10 @@ export interface Observations {
   readonly looks: readonly Look[];
   /** One for each new term that has had a leader. */
   readonly elections: readonly Election[];
+  /** For each member, the first complaint of `FollowingCheck`. */
+  readonly wronglyOut: ReadonlyMap<number, { readonly atMs: number; readonly text: string }>;
+  /** The members that have got a piece of a snapshot. */
+  readonly snapshotReceivers: readonly number[];
   /** The members that did not take a write soon after the faults had ended. */
   readonly unreturned: readonly number[];
 }
@@ -78,16 +74,25 @@ export class Scene {
   readonly calls: Call[] = [];
   readonly looks: Look[] = [];
   readonly elections: Election[] = [];
+  readonly wronglyOut = new Map<number, { readonly atMs: number; readonly text: string }>();
   readonly #plan: Plan;
+  readonly #troubles: Troubles;
+  readonly #following: FollowingCheck;
+  /** The successors in the operator's open calls. */
+  readonly #askedFor = new Set<number>();
   readonly #originMs: number;
   #term: number;
   #openCalls = 0;
+  #writtenBytes = 0;
   #hasTransferred = false;
 
   private constructor(plan: Plan, cluster: SimCluster, machines: readonly SimMachine[]) {
     this.#plan = plan;
     this.cluster = cluster;
     this.machines = machines;
+    this.#troubles = new Troubles(cluster, (member) => this.machine(member));
+    const { scheduler, network } = cluster;
+    this.#following = new FollowingCheck(scheduler, network.arrivals, { checksReturns: true });
     this.#originMs = cluster.scheduler.nowMs;
     this.#term = this.machine(0).server?.term ?? 0;
     const { onLine } = cluster;
@@ -99,33 +104,8 @@ export class Scene {
 
   /** A cluster that serves, without faults yet. */
   static async start(plan: Plan, onLine?: (line: string) => void): Promise<Scene> {
-    const { seed, size, preferred } = plan;
-    const names = [...'abcde'.slice(0, size)];
-    const cluster = new SimCluster({ seed, names, hasWitness: size === 2, server: SERVER });
-    const { a, machines, scheduler, witness } = cluster;
-    cluster.onLine = ({ name }, text) => onLine?.(`${scheduler.nowMs.toFixed(0)} ${name}: ${text}`);
-    if (preferred !== undefined) a.configure({ leaderPriority: 1 });
-    cluster.startAll();
-    await cluster.untilWhole();
-    if (preferred !== undefined) await cluster.until(() => a.server?.isLeader === true);
-    if (witness !== undefined) await cluster.until(() => witness.record?.members.length === 2);
-    await cluster.run(cluster.dice.between(2000, 3000));
-    if (preferred !== undefined && preferred !== 0) {
-      // It must have noticed that it leads, or it takes the leadership back at once.
-      await cluster.run(10_000);
-      const request = { targetId: cluster.b.server?.memberId ?? 0n };
-      const client = new SimClient(a, scheduler);
-      await cluster.settle(client.call(Maintenance.methods.moveLeader, request));
-    }
-    const leader = machines.find(({ server }) => server?.isLeader) ?? assert.fail('no leader');
-    await cluster.put('kept', leader);
-    if (preferred) assert.notEqual(leader, a, 'the leadership is taken back before the faults');
-    const ordered = [leader, ...machines.filter((machine) => machine !== leader)];
-    if (preferred !== undefined)
-      ordered.splice(preferred, 0, ...ordered.splice(ordered.indexOf(a), 1));
-    const order = ordered.map(({ name }) => name).join(' ');
-    onLine?.(`${scheduler.nowMs.toFixed(0)} the scene begins, with the members ${order}`);
-    return new Scene(plan, cluster, ordered);
+    const { cluster, machines } = await setUp(plan, onLine);
+    return new Scene(plan, cluster, machines);
   }
 
   get nowMs(): number {
@@ -140,31 +120,36 @@ export class Scene {
     return found < 0 ? undefined : found;
   }
 
+  get snapshotReceivers(): number[] {
+    const { arrivals } = this.cluster.network;
+    return [...this.machines.keys()].filter(
+      (member) =>
+        arrivals.lastSnapshotPieceMs(this.machine(member).server?.memberId ?? 0n) > this.#originMs,
+    );
+  }
+
   machine(member: number): SimMachine {
     return this.machines[member] ?? assert.fail(`there is no member ${member}`);
   }
 
   strike(trouble: Trouble): void {
-    if (trouble.kind !== 'disks') {
-      for (const [from, to] of trouble.links)
-        this.#damageLink(trouble.kind, this.machine(from).name, this.machine(to).name);
-      return;
-    }
-    for (const member of trouble.members) {
-      const { disk } = this.machine(member);
-      disk.storeStallMs = trouble.storeStallMs ?? 0;
-      if (trouble.flushMs === Infinity) disk.hang();
-      else disk.flushMs = Math.max(disk.flushMs, trouble.flushMs);
-    }
+    this.#troubles.begin(trouble);
   }
 
-  #damageLink(kind: LinkTrouble, from: string, to: string): void {
-    const { network } = this.cluster;
-    if (kind === 'cut') network.cut(from, to);
-    else if (kind === 'silent cut') network.cutSilently(from, to);
-    else if (kind === 'dead') network.silence(from, to);
-    else if (kind === 'slow link') network.throttle(from, to, SLOW_BYTES_PER_MS);
-    else network.loseLarge(from, to, { hasTls: kind === 'wrong MTU with TLS' });
+  /** An operator asks the leader to hand over to the next voter that is not behind, however that one is. */
+  async transfer(): Promise<void> {
+    const { leader } = this;
+    if (leader === undefined) return;
+    const { size, behind } = this.#plan;
+    const voters = membersOf(size).filter((member) => member !== behind?.member);
+    const target = voters.find((member) => member > leader) ?? voters[0] ?? leader;
+    const request = { targetId: this.machine(target).server?.memberId ?? 0n };
+    const client = new SimClient(this.machine(leader), this.cluster.scheduler);
+    this.#askedFor.add(target);
+    await client
+      .call(Maintenance.methods.moveLeader, request, { timeoutMs: TRANSFER_TIMEOUT_MS })
+      .catch(() => {});
+    this.#askedFor.delete(target);
   }
 
   /** Clients write and read for so long, at the members that the plan names. Their last calls may still be open. */
@@ -180,9 +165,7 @@ export class Scene {
           scheduler.after(dice.below(ROUND_MS), () => void this.#record(member, kind));
       }
       if (hasSlowLink && passedMs % HUGE_EVERY_MS === 0) void this.#call(leader, HUGE_VALUE);
-      const endMs = this.nowMs + ROUND_MS;
-      scheduler.after(ROUND_MS, () => {});
-      await this.#until(() => this.nowMs >= endMs - 1e-6);
+      await this.#runRound();
       this.#look();
     }
   }
@@ -191,35 +174,49 @@ export class Scene {
     return this.#until(() => this.#openCalls === 0);
   }
 
-  /** Ends all faults. Resolves to the members that do not take a write soon. */
+  /** Ends all faults. Resolves to the voters that do not take a write soon. */
   async heal(): Promise<number[]> {
-    this.cluster.network.healAll();
-    for (const { disk } of this.machines) disk.heal();
-    const waiting = new Set(this.machines.keys());
+    this.#troubles.endAll();
+    const waiting = new Set(membersOf(this.#plan.size));
     for (let passedMs = 0; passedMs < RETURN_MS && waiting.size > 0; passedMs += ROUND_MS) {
       for (const member of waiting)
         void this.#call(member, VALUE).then((isOk) => isOk && waiting.delete(member));
-      await this.cluster.run(ROUND_MS);
+      await this.#runRound();
     }
     return [...waiting];
   }
 
-  /** Looks for a new leader after each event, so that a short term counts too. */
+  #runRound(): Promise<void> {
+    const endMs = this.nowMs + ROUND_MS;
+    this.cluster.scheduler.after(ROUND_MS, () => {});
+    return this.#until(() => this.nowMs >= endMs - 1e-6);
+  }
+
+  /** Looks at the members after each event, so that a short term, or a moment out of service, counts too. */
   #until(isDone: () => boolean): Promise<void> {
     return this.cluster.until(() => {
       for (const [leader, { server }] of this.machines.entries()) {
         if (!server?.isLeader || server.term <= this.#term) continue;
         this.#term = server.term;
-        this.elections.push({ atMs: this.nowMs, leader, followsTransfer: this.#hasTransferred });
+        this.elections.push({
+          atMs: this.nowMs,
+          leader,
+          followsTransfer: this.#hasTransferred,
+          isAskedFor: this.#askedFor.delete(leader),
+        });
         this.#hasTransferred = false;
       }
+      this.#following.check(this.machines, (machine, text) =>
+        this.wronglyOut.getOrInsert(this.machines.indexOf(machine), { atMs: this.nowMs, text }),
+      );
       return isDone();
     });
   }
 
   #look(): void {
     const { leader, machines } = this;
-    const leaderId = leader === undefined ? undefined : this.machine(leader).server?.memberId;
+    const leading = leader === undefined ? undefined : this.machine(leader).server;
+    const leaderId = leading?.memberId;
     const members = [...machines.keys()];
     this.looks.push({
       atMs: this.nowMs,
@@ -228,6 +225,9 @@ export class Scene {
         (member) => leaderId !== undefined && this.machine(member).server?.leaderId === leaderId,
       ),
       outOfService: members.filter((member) => this.machine(member).server?.isOutOfService),
+      hasLease: leading?.lessor.get(LEASE_ID) !== undefined,
+      appliedIndexes: machines.map(({ server }) => server?.appliedIndex ?? 0),
+      writtenBytes: this.#writtenBytes,
     });
   }
 
@@ -243,6 +243,7 @@ export class Scene {
     const machine = this.machine(member);
     // The listeners, which are not simulated, refuse the clients of such a member.
     if (machine.server?.isOutOfService) return false;
+    this.#writtenBytes += value?.length ?? 0;
     const client = new SimClient(machine, this.cluster.scheduler);
     const call =
       value === undefined
@@ -259,11 +260,16 @@ export async function play(plan: Plan, onLine?: (line: string) => void): Promise
   const restoreLimits = useLimits(plan.limits ?? {});
   try {
     const scene = await Scene.start(plan, onLine);
-    for (const trouble of plan.troubles) scene.strike(trouble);
+    for (const trouble of troublesOf(plan)) scene.strike(trouble);
+    for (const atMs of plan.transfersAtMs ?? [])
+      scene.cluster.scheduler.after(atMs, () => void scene.transfer());
     await scene.load(plan.durationMs);
     await scene.untilCallsEnd();
-    const { calls, looks, elections } = scene;
-    return { calls, looks, elections, unreturned: await scene.heal() };
+    // A member with priority may take the leadership back once the faults have ended.
+    const elections = [...scene.elections];
+    const unreturned = await scene.heal();
+    const { calls, looks, wronglyOut, snapshotReceivers } = scene;
+    return { calls, looks, elections, wronglyOut, snapshotReceivers, unreturned };
   } finally {
     restoreLimits();
   }
