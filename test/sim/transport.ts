@@ -191,16 +191,14 @@ export class SimTransport implements RaftTransport {
     const peer = this.#peers.get(message.to);
     if (peer === undefined) throw new PeerRequestError('member not found');
     const bytes = encodeMessage(message);
-    const { refusesNew, bytesPerMs = Infinity } =
-      this.#network.faultOf(this.#host, peer.host) ?? {};
-    if (refusesNew) throw new PeerRequestError('connection refused');
+    if (this.#network.faultOf(this.#host, peer.host)?.refusesNew)
+      throw new PeerRequestError('connection refused');
     await this.#pass(peer, bytes.length);
     const target = this.#reached(peer);
     const { transport } = target;
     if (transport === undefined || transport.#isStopped) throw new PeerRequestError('stopped');
     transport.#hearHeaders(this);
-    const parts = pieces.flatMap((piece) => split(piece, Math.ceil(PART_MS * bytesPerMs)));
-    const taken = transport.#take(decodeMessage(bytes), parts, (sizeBytes) =>
+    const taken = transport.#take(decodeMessage(bytes), pieces, (sizeBytes) =>
       this.#pass(peer, sizeBytes, target),
     );
     await Promise.race([taken, endOf(target.life)]);
@@ -249,8 +247,11 @@ export class SimTransport implements RaftTransport {
     pass: (sizeBytes: number) => Promise<void>,
   ): Promise<void> {
     const { arrivals } = this.#network;
+    const sender = this.#peers.get(message.from)?.host ?? '';
+    const { bytesPerMs = Infinity } = this.#network.faultOf(sender, this.#host) ?? {};
+    const parts = pieces.flatMap((piece) => split(piece, Math.ceil(PART_MS * bytesPerMs)));
     async function* database(): AsyncGenerator<Buffer> {
-      for (const piece of pieces) {
+      for (const piece of parts) {
         await pass(piece.length);
         arrivals.noteSnapshotPiece(message.to);
         yield piece;

@@ -154,9 +154,11 @@ export function planOf(seed: number): Plan {
       members: [drawMember()],
       rhythm: drawRhythm(dice, STUTTER_MS),
     });
+  const needsSnapshot = isAdded() && members.length > 2;
+  if (troubles.length === 0 && !needsSnapshot) troubles.push(...steady.troubles);
   const plan = { ...steady, hasLearner, troubles, leaseSeconds: dice.oneOf([10, 30, 60]) };
-  // Of two voters, the one that is behind could take no transfer.
-  if (!isAdded() || members.length === 2) return plan;
+  if (!needsSnapshot) return plan;
+  // Of two voters, one that is behind could take no transfer.
   const member = size === 2 ? size : dice.between(1, members.length - 1);
   const snapshotMs = dice.between(15, 50) * 1000;
   const drawTime = (): number => dice.between(1000, snapshotMs);
