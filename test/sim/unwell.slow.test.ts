@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sized } from '../support/size.js';
+import { SCENE_BUGS } from './planted/unwell.js';
 import { FIXED_PLANS } from './unwell/fixed.js';
 import { judge } from './unwell/judge.js';
 import { describePlan, type Plan, planOf, steadyPlanOf } from './unwell/plan.js';
@@ -24,6 +25,14 @@ for (let seed = 1; seed <= STEADY_SEEDS; seed++) {
 for (let seed = 1; seed <= SEEDS; seed++) {
   const plan = planOf(seed);
   test(`the rules hold for seed ${seed}: ${describePlan(plan)}`, () => assertPasses(plan));
+}
+
+for (const [name, { plant, scene, complaint }] of Object.entries(SCENE_BUGS)) {
+  test(`the judge finds that ${name}`, async (context) => {
+    context.after(plant());
+    const plan = FIXED_PLANS[scene];
+    assert.match(judge(plan, await play(plan)).join('\n'), complaint);
+  });
 }
 
 for (const [healthy, slow] of [

@@ -8,6 +8,11 @@ function scene(size: Plan['size'], troubles: Trouble[], rest: Partial<Plan> = {}
   return { seed: 1, size, troubles, loadAt: 'all', durationMs: DURATION_MS, ...rest };
 }
 
+const NO_NEW_CONNECTIONS: Trouble = {
+  kind: 'no new connections',
+  links: [...between(0, [1, 2]), ...between(1, [2])],
+};
+
 /** As on a machine that swaps. */
 const stutter = (member: number): Trouble => ({
   kind: 'stutter',
@@ -15,7 +20,7 @@ const stutter = (member: number): Trouble => ({
   rhythm: { onMs: 2000, offMs: 300 },
 });
 
-export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
+export const FIXED_PLANS = {
   'no call fails when the link between the leader and a follower is cut': scene(
     3,
     [{ kind: 'cut', links: from(0, [1]) }],
@@ -118,10 +123,26 @@ export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
   'a follower that pauses once stays in service although no new connection can be made': scene(
     3,
     [
-      { kind: 'no new connections', links: [...between(0, [1, 2]), ...between(1, [2])] },
+      NO_NEW_CONNECTIONS,
       { kind: 'stutter', members: [1], rhythm: { onMs: 900, offMs: DURATION_MS } },
     ],
     { spared: [0, 1, 2] },
+  ),
+  'a follower returns when entries arrive again, although no new connection can be made': scene(
+    3,
+    [
+      NO_NEW_CONNECTIONS,
+      { kind: 'wrong MTU', links: to(1, [0, 2]), rhythm: { onMs: 12_000, offMs: DURATION_MS } },
+    ],
+    { spared: [0, 2] },
+  ),
+  'the leadership rests while a follower loses its links to the others in turn': scene(
+    3,
+    [
+      { kind: 'cut', links: from(2, [0]), rhythm: { onMs: 4000, offMs: 4000 } },
+      { kind: 'cut', links: from(2, [1]), rhythm: { onMs: 3000, offMs: 4000 } },
+    ],
+    { spared: [0, 1], loadAt: 'leader', durationMs: 60_000 },
   ),
   'the leadership rests, and a lease expires, while a follower stutters': scene(3, [stutter(2)], {
     spared: [0, 1],
@@ -137,15 +158,17 @@ export const FIXED_PLANS: Readonly<Record<string, Plan>> = {
     3,
     [],
     {
-      behind: { member: 2, snapshotMs: 45_000 },
+      behind: { member: 2, snapshotMs: 30_000 },
       transfersAtMs: [3000],
       loadAt: 'leader',
-      durationMs: 75_000,
+      durationMs: 50_000,
     },
   ),
   'one of five members gets a snapshot of a minute while another stutters': scene(5, [stutter(3)], {
     behind: { member: 4, snapshotMs: 60_000 },
     loadAt: 'leader',
-    durationMs: 100_000,
+    durationMs: 85_000,
   }),
-};
+} satisfies Readonly<Record<string, Plan>>;
+
+export type FixedTitle = keyof typeof FIXED_PLANS;

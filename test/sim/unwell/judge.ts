@@ -1,6 +1,11 @@
 /** Compares what was seen in a scene with what the oracle knows to be possible. */
 import { Oracle } from './oracle.js';
-import { LEASE_SECONDS, type Plan, SNAPSHOT_BYTES_PER_MS } from './plan.js';
+import {
+  LEASE_SECONDS,
+  type Plan,
+  SNAPSHOT_BYTES_PER_MS,
+  SNAPSHOT_BYTES_PER_VALUE_BYTE,
+} from './plan.js';
 import type { Call, Election, Look, Observations } from './scene.js';
 
 const MOST_MOVES = 2;
@@ -113,9 +118,12 @@ function* snapshotEnds(found: Case): Generator<string> {
     yield `${member} has caught up without a snapshot, so the scene shows nothing`;
   for (const { sinceMs, leaders, looks } of restsOf(found)) {
     const rates = leaders.map((leader) => oracle.snapshotBytesPerMs(leader, member) ?? 0);
+    const storedBytes = looks[0]?.writtenBytes ?? 0;
+    const snapshotBytes =
+      snapshotMs * SNAPSHOT_BYTES_PER_MS + storedBytes * SNAPSHOT_BYTES_PER_VALUE_BYTE;
     const isDue = ({ atMs, writtenBytes }: Look): boolean =>
       (atMs - sinceMs - SNAPSHOT_EXTRA.ms) * Math.min(...rates) >
-      (snapshotMs * SNAPSHOT_BYTES_PER_MS + writtenBytes) * (1 + SNAPSHOT_EXTRA.share);
+      (snapshotBytes + writtenBytes - storedBytes) * (1 + SNAPSHOT_EXTRA.share);
     const dueMs = looks.find(isDue)?.atMs ?? Infinity;
     if (caughtUpMs <= dueMs) continue;
     const when = caughtUpMs === Infinity ? 'never' : `only at ${time(caughtUpMs)}`;

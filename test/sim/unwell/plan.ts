@@ -19,6 +19,8 @@ export const LEASE_SECONDS = 20;
 export const SLOW_BYTES_PER_MS = 60;
 /** The rate of the links to a member that needs a snapshot: 1 Mbit/s. */
 export const SNAPSHOT_BYTES_PER_MS = 125;
+/** A simulated store's files have its values in base64. */
+export const SNAPSHOT_BYTES_PER_VALUE_BYTE = 4 / 3;
 
 export type Trouble = { readonly rhythm?: Rhythm } & (
   | LinkTrouble

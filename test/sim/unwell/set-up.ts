@@ -6,7 +6,12 @@ import { SimCluster } from '../../start/sim-cluster.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import { Operator } from '../operator.js';
-import { LEASE_SECONDS, type Plan, SNAPSHOT_BYTES_PER_MS } from './plan.js';
+import {
+  LEASE_SECONDS,
+  type Plan,
+  SNAPSHOT_BYTES_PER_MS,
+  SNAPSHOT_BYTES_PER_VALUE_BYTE,
+} from './plan.js';
 
 const MIB = 2 ** 20;
 /** The defaults, where the simulation would draw values that change who leads or how long a call takes. */
@@ -100,7 +105,8 @@ async function leaveBehind(
   // A leader keeps its log for a member that it has heard lately.
   await cluster.run(7000);
   const { rounds, puts } = FILLING;
-  const value = Buffer.alloc(Math.floor((snapshotMs * SNAPSHOT_BYTES_PER_MS) / (rounds * puts)));
+  const valuesBytes = (snapshotMs * SNAPSHOT_BYTES_PER_MS) / SNAPSHOT_BYTES_PER_VALUE_BYTE;
+  const value = Buffer.alloc(Math.floor(valuesBytes / (rounds * puts)));
   const client = new SimClient(leader, cluster.scheduler);
   const put = () => client.call(KV.methods.put, { key: Buffer.from('filling'), value });
   for (let round = 0; round < rounds; round++)
