@@ -144,6 +144,11 @@ export const FIXED_PLANS = {
     ],
     { spared: [0, 1], loadAt: 'leader', durationMs: 60_000 },
   ),
+  'the leadership rests while a link of the member with priority comes and goes': scene(
+    3,
+    [{ kind: 'cut', links: from(0, [1]), rhythm: { onMs: 3000, offMs: 3000 } }],
+    { preferred: 0, loadAt: 'leader', durationMs: 140_000 },
+  ),
   'the leadership rests, and a lease expires, while a follower stutters': scene(3, [stutter(2)], {
     spared: [0, 1],
     leaseSeconds: 30,
