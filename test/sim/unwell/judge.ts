@@ -80,10 +80,16 @@ function* sparedMembersFailNoCall({ plan, calls }: Case): Generator<string> {
     yield* failures(at(calls, member), `at ${member}, whose links to a quorum work`);
 }
 
-function* leadershipSettles({ elections, oracle }: Case): Generator<string> {
+function* leadershipSettles(found: Case): Generator<string> {
+  const { elections, oracle } = found;
   if (!oracle.isSteady) return;
   const counts = ({ followsTransfer }: Election): boolean => followsTransfer || oracle.couldAnyStay;
-  for (const moves of movesOf(elections, counts))
+  // A member that has caught up may be the better leader, so the count begins anew then.
+  const caughtUpMs = caughtUpMsOf(found);
+  const lists = movesOf(elections, counts).flatMap((moves) =>
+    Object.values(Object.groupBy(moves, ({ atMs }) => (atMs < caughtUpMs ? 'before' : 'after'))),
+  );
+  for (const moves of lists)
     if (moves.length > MOST_MOVES)
       yield `the leadership moves ${moves.length} times: ${list(moves)}`;
 }
@@ -106,14 +112,10 @@ function* unrenewedLeaseExpires(found: Case): Generator<string> {
 
 /** Each rest leaves the time to send the whole store once. A snapshot of the leader before must not delay that. */
 function* snapshotEnds(found: Case): Generator<string> {
-  const { plan, oracle, looks: all, snapshotReceivers } = found;
+  const { plan, oracle, snapshotReceivers } = found;
   if (plan.behind === undefined) return;
   const { member, snapshotMs } = plan.behind;
-  const hasCaughtUp = ({ appliedIndexes }: Look, at: number): boolean => {
-    const before = all[Math.max(0, at - CAUGHT_UP_LOOKS)]?.appliedIndexes ?? [];
-    return (appliedIndexes[member] ?? 0) >= Math.max(...before);
-  };
-  const caughtUpMs = all.find(hasCaughtUp)?.atMs ?? Infinity;
+  const caughtUpMs = caughtUpMsOf(found);
   if (caughtUpMs < Infinity && !snapshotReceivers.includes(member))
     yield `${member} has caught up without a snapshot, so the scene shows nothing`;
   for (const { sinceMs, leaders, looks } of restsOf(found)) {
@@ -133,6 +135,16 @@ function* snapshotEnds(found: Case): Generator<string> {
 
 function* followersServe({ wronglyOut }: Case): Generator<string> {
   for (const [member, { atMs, text }] of wronglyOut) yield `at ${time(atMs)}, ${member} ${text}`;
+}
+
+/** When the member that was behind has caught up; infinite if it has not, or if there is none. */
+function caughtUpMsOf({ plan: { behind }, looks }: Case): number {
+  if (behind === undefined) return Infinity;
+  const hasCaughtUp = ({ appliedIndexes }: Look, at: number): boolean => {
+    const before = looks[Math.max(0, at - CAUGHT_UP_LOOKS)]?.appliedIndexes ?? [];
+    return (appliedIndexes[behind.member] ?? 0) >= Math.max(...before);
+  };
+  return looks.find(hasCaughtUp)?.atMs ?? Infinity;
 }
 
 /**
