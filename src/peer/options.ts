@@ -122,6 +122,8 @@ export interface OutgoingSnapshot {
   readonly areFiles?: boolean;
   /** Used in the log; undefined if unknown. */
   readonly sizeBytes?: number | undefined;
+  /** Ends the transfer at once, with its reason as the error. */
+  readonly signal?: AbortSignal | undefined;
   /** Called once when the database is no longer being read, with the error if it was not sent. */
   closed(error: Error | undefined): void;
 }

@@ -4,7 +4,7 @@ import { formatBytes } from '../base/go/bytes.js';
 import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
-import { PeerRequestError } from './errors.js';
+import { PeerRequestError, ReceiverBusyError } from './errors.js';
 import { introduction } from './headers.js';
 import { encodeMessageFrame } from './message-stream.js';
 import type { OutgoingSnapshot } from './options.js';
@@ -65,8 +65,8 @@ export class SnapshotSender {
       await this.#post(snapshot, url);
     } catch (error) {
       const failure = error instanceof Error ? error : new PeerRequestError(errorText(error));
-      snapshot.closed(failure);
-      if (this.#scope.isClosed) return;
+      snapshot.closed(saysBusy(failure) ? new ReceiverBusyError(failure.message) : failure);
+      if (this.#scope.isClosed || snapshot.signal?.aborted) return;
       logger.warn('failed to send database snapshot', { ...fields, error: failure.message });
       this.#failed(failure, url);
       return;
@@ -95,6 +95,8 @@ export class SnapshotSender {
 
   async #post(snapshot: OutgoingSnapshot, url: PeerUrl): Promise<void> {
     const { settings, clock } = this.#context;
+    const { signal } = snapshot;
+    signal?.throwIfAborted();
     const progress = { atMs: clock.nowMs() };
     const mayBeMoving = (): boolean =>
       !this.#status.isSilent && clock.nowMs() - progress.atMs < MAX_PIECE_WAIT_MS;
@@ -122,6 +124,8 @@ export class SnapshotSender {
       throw new PeerRequestError('the answer came before the end of the snapshot');
     });
     const body = this.#writeBody(request, snapshot, progress);
+    const abort = (): void => void request.destroy(signal?.reason);
+    signal?.addEventListener('abort', abort);
     let cancelCheck = (): void => {};
     try {
       await Promise.race([refusal, body]);
@@ -130,6 +134,7 @@ export class SnapshotSender {
       checkPostAnswer(await answer);
     } finally {
       cancelCheck();
+      signal?.removeEventListener('abort', abort);
       request.destroy();
       // The outcome is known, so ignore later errors of the other promises.
       for (const late of [refusal, body, answer]) late.catch(() => {});
@@ -167,6 +172,12 @@ export class SnapshotSender {
       progress.atMs = this.#context.clock.nowMs();
     }
   }
+}
+
+/** kvorum 0.6.0 answers with status 500 while it receives another snapshot, so only its text tells. */
+function saysBusy(error: Error): boolean {
+  if (!(error instanceof PeerRequestError)) return false;
+  return error.status === 503 || error.body.includes('another database snapshot is being received');
 }
 
 /** Resolves when the socket has taken the chunk, whose buffer may then be used again. */

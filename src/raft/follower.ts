@@ -239,11 +239,24 @@ function handleSnapshot(core: RaftCore, message: Message): void {
   const text = `[commit: ${core.log.committed}] restored snapshot [index: ${index}, term: ${term}]`;
   if (restored) logAsEtcd(core, text, { index, term });
   else core.logger.info('ignored snapshot', { index, term });
+  if (message.from === NO_NODE) return;
   core.send({
     type: MessageType.appendResponse,
     to: message.from,
     index: restored ? core.log.lastIndex() : core.log.committed,
   });
+}
+
+/**
+ * Handles a snapshot of an earlier term. It holds only entries that were committed by that term, so the log of every
+ * later leader has them (Raft paper §5.4), and it is as good as one from the present leader, which gets the answer.
+ */
+export function handleLateSnapshot(core: RaftCore, message: Message): void {
+  const { index, term } = (message.snapshot ?? EMPTY_SNAPSHOT).metadata;
+  if (index <= core.log.committed || core.log.matchesTerm(index, term)) return;
+  // A candidate that lacks a committed entry cannot win.
+  if (core.state !== RaftState.follower) becomeFollower(core, core.term, NO_NODE);
+  handleSnapshot(core, { ...message, from: core.leader });
 }
 
 /** Replaces the log with a snapshot; returns false if the snapshot is not needed (Raft paper §7). */

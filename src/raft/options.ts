@@ -81,6 +81,8 @@ export interface RaftOptions {
    * the entries themselves. Default: false.
    */
   readonly appliesAhead?: boolean | undefined;
+  /** A snapshot is used even if its sender's term has ended while it was on its way. Default: false. */
+  readonly usesLateSnapshots?: boolean | undefined;
 }
 
 /** The dependencies of a core. */
@@ -127,6 +129,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     followerCommits: options.followerCommits ?? false,
     stampsProposals: options.stampsProposals ?? false,
     appliesAhead: options.appliesAhead ?? false,
+    usesLateSnapshots: options.usesLateSnapshots ?? false,
   };
   validate(resolved);
   return resolved;

@@ -4,7 +4,7 @@ import { Campaign, handleVoteRequest, isTransferVote, startElection } from './el
 import { entriesSizeBytes, payloadsSizeBytes } from './entry-size.js';
 import { ProposalDroppedError } from './errors.js';
 import { logAsEtcd, messageName } from './etcd-lines.js';
-import { stepCandidate, stepFollower } from './follower.js';
+import { handleLateSnapshot, stepCandidate, stepFollower } from './follower.js';
 import { stepLeader } from './leader.js';
 import { createMessage } from './messages.js';
 import { becomeFollower, reduceUncommittedBytes } from './transitions.js';
@@ -105,6 +105,8 @@ function handleLowerTerm(core: RaftCore, message: Message): void {
     // A pending write of the new term may still overwrite these entries, so ignore them. A snapshot contains
     // only committed entries, so it is valid in any term.
     snapshotApplied(core, message);
+  } else if (type === MessageType.snapshot && core.options.usesLateSnapshots) {
+    handleLateSnapshot(core, message);
   } else {
     core.logger.debug('ignored a message with lower term', {
       from: formatNodeId(from),

@@ -11,7 +11,13 @@ import type {
   PeerStatistics,
   RaftTransport,
 } from '../peer/index.js';
-import { type Message, MessageType, type NodeId } from '../raft/index.js';
+import {
+  type Message,
+  MessageType,
+  type NodeId,
+  namesExpectedSnapshot,
+  withExpectedIndex,
+} from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
@@ -20,6 +26,7 @@ import {
   type LogHolds,
   OutgoingSnapshots,
   type PeerFormats,
+  SnapshotArrivals,
   SnapshotTraffic,
 } from './snapshots/index.js';
 
@@ -90,10 +97,9 @@ export class PeerLink {
   readonly #transport: RaftTransport;
   readonly #localId: NodeId;
   readonly #outgoing: OutgoingSnapshots;
+  readonly #arrivals: SnapshotArrivals;
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
-  readonly #snapshotBytes = new Map<NodeId, number>();
-  #storingCount = 0;
   #health: PeerHealth | undefined;
   #takesPart = false;
   #guard: MessageGuard | undefined;
@@ -126,8 +132,15 @@ export class PeerLink {
         removedFromCluster: (id) => this.#removals?.removedBy(id),
       },
     });
-    this.#outgoing = new OutgoingSnapshots({
+    this.#arrivals = new SnapshotArrivals(options, {
+      clock: scope,
+      driver,
+      incoming: dependencies.incoming,
+      traffic: this.receivedSnapshots,
+    });
+    this.#outgoing = new OutgoingSnapshots(options, {
       scope,
+      traffic: this.sentSnapshots,
       node: driver.node,
       transport: this.#transport,
       backend: dependencies.backend,
@@ -137,7 +150,6 @@ export class PeerLink {
       healedCount: (id) => this.#health?.healedCount(id) ?? 0,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
-        this.sentSnapshots.ended(id, succeeded);
         if (this.#takesPart) driver.reportSnapshot(id, succeeded);
       },
     });
@@ -164,27 +176,37 @@ export class PeerLink {
   send(messages: readonly Message[]): void {
     const others: Message[] = [];
     for (const message of messages) {
-      if (message.type === MessageType.snapshot) {
-        this.sentSnapshots.began(message.to);
-        this.#outgoing.send(message);
-      } else others.push((isHeartbeat(message) && this.#health?.sending(message)) || message);
+      if (message.type === MessageType.snapshot) this.#outgoing.send(message);
+      else others.push(this.#extended(message));
     }
     this.#transport.send(others);
   }
 
-  /** Grows while a large message or a snapshot of that member is arriving. */
-  partialBytesFrom(id: NodeId): number {
-    return (this.#transport.statistics(id)?.partialBytes ?? 0) + (this.#snapshotBytes.get(id) ?? 0);
+  /** The message with what this member adds to Raft's fields. */
+  #extended(plain: Message): Message {
+    const message = (isHeartbeat(plain) && this.#health?.sending(plain)) || plain;
+    const index = namesExpectedSnapshot(message) ? this.#arrivals.expectedIndex : 0;
+    return index === 0 ? message : withExpectedIndex(message, index);
   }
 
-  /** Whether a snapshot is on its way to that member, as opposed to waiting for the disk. */
+  /** Call it when Raft's role has changed, and this member is not the leader. */
+  leadershipEnded(): void {
+    this.#outgoing.leadershipEnded();
+  }
+
+  /** Grows while a large message or a snapshot of that member is arriving. For the leader, a former leader's snapshot counts too. */
+  partialBytesFrom(id: NodeId): number {
+    return (this.#transport.statistics(id)?.partialBytes ?? 0) + this.#arrivals.bytesFrom(id);
+  }
+
+  /** Whether a snapshot is on its way to that member, also from a former leader, as opposed to waiting for the disk. */
   isSendingSnapshotTo(id: NodeId): boolean {
     return this.#outgoing.isSendingTo(id);
   }
 
   /** Whether this member is writing a received snapshot, as opposed to waiting for its next piece. */
   get isStoringSnapshot(): boolean {
-    return this.#storingCount > 0;
+    return this.#arrivals.isStoring;
   }
 
   #receive(messages: readonly Message[]): void {
@@ -195,7 +217,10 @@ export class PeerLink {
   deliver(messages: readonly Message[]): void {
     const { driver, incoming } = this.#dependencies;
     if (!this.#takesPart || messages.length === 0) return;
-    for (const message of messages) if (isHeartbeat(message)) this.#health?.received(message);
+    for (const message of messages) {
+      if (isHeartbeat(message)) this.#health?.received(message);
+      if (namesExpectedSnapshot(message)) this.#outgoing.responded(message);
+    }
     driver.receive(messages);
     for (const { type, snapshot } of messages) {
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
@@ -205,41 +230,9 @@ export class PeerLink {
   }
 
   async #save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
-    const { from, snapshot } = message;
     if (this.#takesPart && (await this.#guard?.admitSnapshot(message)) === false)
       throw new Error("the sender is not known to be on this member's timeline");
-    this.receivedSnapshots.began(from);
-    let isSaved = false;
-    this.#storingCount++;
-    try {
-      if (snapshot === undefined) throw new Error('a snapshot message without a snapshot');
-      await this.#dependencies.incoming.save(snapshot.metadata, this.#counted(from, database));
-      isSaved = true;
-    } finally {
-      this.#storingCount--;
-      this.#snapshotBytes.delete(from);
-      this.receivedSnapshots.ended(from, isSaved);
-    }
-  }
-
-  /**
-   * Counts the bytes of a snapshot. {@link isStoringSnapshot} excludes the time in which this waits for the next piece.
-   */
-  async *#counted(from: NodeId, database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    this.#storingCount--;
-    try {
-      for await (const piece of database) {
-        this.#snapshotBytes.set(from, (this.#snapshotBytes.get(from) ?? 0) + piece.length);
-        this.#storingCount++;
-        try {
-          yield piece;
-        } finally {
-          this.#storingCount--;
-        }
-      }
-    } finally {
-      this.#storingCount++;
-    }
+    await this.#arrivals.save(message, database);
   }
 
   /** Handles a request of another member; returns false if its path does not belong to the Raft protocol. */

@@ -66,6 +66,7 @@ export function createRaftNode(
       followerCommits: options.followerCommits ?? true,
       stampsProposals: options.stampsProposals ?? true,
       appliesAhead: options.appliesAhead ?? true,
+      usesLateSnapshots: true,
       maxUncommittedSizeBytes: MAX_UNCOMMITTED_BYTES.value,
       maxCommittedSizeBytes: MAX_COMMITTED_BYTES.value,
       maxInflightBytes: MAX_INFLIGHT_BYTES.value,

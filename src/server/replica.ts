@@ -348,7 +348,10 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   roleChanged({ leader }: SoftState): void {
     const { log, state, metrics } = this.#data;
-    if (leader !== log.memberId) state.lessor.demote();
+    if (leader !== log.memberId) {
+      state.lessor.demote();
+      this.peers.leadershipEnded();
+    }
     this.#logLeader(leader);
     this.timeouts.leaderIs(leader);
     metrics.leaderIs(leader);

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import type { OutgoingSnapshot, PeerTransportOptions } from '../../src/peer/index.js';
+import {
+  type OutgoingSnapshot,
+  type PeerTransportOptions,
+  ReceiverBusyError,
+} from '../../src/peer/index.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { until } from '../support/wait.js';
 import { TcpProxy } from './support/tcp-proxy.js';
@@ -335,6 +339,39 @@ describe('snapshots', DEFAULTS, () => {
     assert.ok(b.databases[0]?.equals(Buffer.concat(expected)));
     assert.equal(b.received.length, 1);
     assert.equal(b.received[0]?.snapshot?.metadata.index, 42);
+  });
+
+  test('end at once when their sender aborts them, even while no piece is ready', async (t) => {
+    const { a, b } = await pair(t);
+    const ending = new AbortController();
+    const reason = new Error('no longer the leader');
+    async function* stalling(): AsyncGenerator<Buffer> {
+      yield Buffer.alloc(1);
+      await new Promise(() => {});
+    }
+    const closed = Promise.withResolvers<Error | undefined>();
+    a.transport.sendSnapshot({ ...outgoing(stalling(), closed.resolve), signal: ending.signal });
+    await until(() => b.log.some(({ message }) => message === 'receiving database snapshot'));
+    ending.abort(reason);
+    assert.equal(await closed.promise, reason);
+    await until(() => b.snapshotFailures === 1);
+    assert.deepEqual(a.unreachable, []);
+  });
+
+  test('tell a busy receiver from one that has failed', async (t) => {
+    const { a, b } = await pair(t);
+    const ofLastRelease = new Error('another database snapshot is being received');
+    const areBusy: boolean[] = [];
+    for (const error of [new ReceiverBusyError('busy'), ofLastRelease, new Error('no space')]) {
+      b.saveSnapshot = async (_message, database) => {
+        await Array.fromAsync(database);
+        throw error;
+      };
+      const closed = Promise.withResolvers<Error | undefined>();
+      a.transport.sendSnapshot(outgoing(pieces(1, 1), closed.resolve));
+      areBusy.push((await closed.promise) instanceof ReceiverBusyError);
+    }
+    assert.deepEqual(areBusy, [true, true, false]);
   });
 
   test('may come in pieces that share one buffer', async (t) => {

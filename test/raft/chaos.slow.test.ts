@@ -22,6 +22,7 @@ const raft = fc.record({
   asyncStorageWrites: fc.boolean(),
   stampsProposals: fc.boolean(),
   appliesAhead: fc.constantFrom(true, true, false),
+  usesLateSnapshots: fc.constantFrom(true, true, false),
   preVote: fc.boolean(),
   checkQuorum: fc.boolean(),
   stepDownOnRemoval: fc.boolean(),

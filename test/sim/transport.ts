@@ -185,7 +185,7 @@ export class SimTransport implements RaftTransport {
     );
   }
 
-  async #sendSnapshot({ message, database }: OutgoingSnapshot): Promise<void> {
+  async #sendSnapshot({ message, database, signal }: OutgoingSnapshot): Promise<void> {
     const pieces: Buffer[] = [];
     for await (const piece of database) pieces.push(Buffer.from(piece));
     const peer = this.#peers.get(message.to);
@@ -198,9 +198,10 @@ export class SimTransport implements RaftTransport {
     const { transport } = target;
     if (transport === undefined || transport.#isStopped) throw new PeerRequestError('stopped');
     transport.#hearHeaders(this);
-    const taken = transport.#take(decodeMessage(bytes), pieces, (sizeBytes) =>
-      this.#pass(peer, sizeBytes, target),
-    );
+    const taken = transport.#take(decodeMessage(bytes), pieces, async (sizeBytes) => {
+      await this.#pass(peer, sizeBytes, target);
+      signal?.throwIfAborted();
+    });
     await Promise.race([taken, endOf(target.life)]);
   }
 

@@ -1,12 +1,14 @@
 /**
  * Transfers the complete state between members.
  *
+ * - {@link SnapshotArrivals} decides which snapshot is received while the leader changes.
  * - {@link IncomingSnapshots} receives a leader's snapshot and stages it next to the live backend.
  * - {@link SnapshotInstaller} replaces this member's state with a staged one when Raft accepts it.
  * - {@link recoverStagedBackend} completes that after a crash.
  * - {@link OutgoingSnapshots} sends the current state; {@link LogHolds} keeps the log entries after it.
  */
 
+export { SnapshotArrivals } from './arrivals.js';
 export { DatabaseSnapshot } from './database-snapshot.js';
 export { SnapshotRefusedError } from './errors.js';
 export { FileSnapshot, type SentState } from './file-snapshot.js';

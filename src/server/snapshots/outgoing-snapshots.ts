@@ -1,9 +1,10 @@
 import { errorText } from '../../base/errors.js';
 import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
-import { backOffMs, type Scope } from '../../base/scope.js';
-import type { RaftTransport } from '../../peer/index.js';
+import { backOffMs, Scope } from '../../base/scope.js';
+import { type RaftTransport, ReceiverBusyError } from '../../peer/index.js';
 import {
+  expectedIndexOf,
   formatNodeId,
   type Message,
   type NodeId,
@@ -17,8 +18,12 @@ import { FileSnapshot, type SentState } from './file-snapshot.js';
 import { type DatabaseMembership, includesMember } from './frozen-membership.js';
 import type { LogHolds } from './log-holds.js';
 import type { PeerFormats } from './peer-formats.js';
+import type { SnapshotTraffic } from './traffic.js';
 
-/** Each snapshot needs a view that keeps deleted records on disk, and reads the whole database. */
+/**
+ * Each snapshot needs a view that keeps deleted records on disk, and reads the whole database. Those to silent members do
+ * not count: they read nothing, and would keep a healthy member waiting until they time out.
+ */
 export const MAX_CONCURRENT = knob('outgoing-snapshots.MAX_CONCURRENT', 2, [1]);
 
 /**
@@ -37,65 +42,163 @@ export interface OutgoingSnapshotDependencies {
   /** See `Health.healedCount`. */
   readonly healedCount: (id: NodeId) => number;
   readonly logger: Logger;
-  readonly node: Pick<RaftView, 'matchIndex'>;
+  readonly node: Pick<RaftView, 'matchIndex' | 'oldestIndex'>;
+  readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
   /** What a member that is short of room has free for a snapshot; infinite for all others. */
   readonly roomOf?: ((id: NodeId) => number) | undefined;
-  /** Reports the result to Raft, once for each message. */
+  /** Reports the result to Raft, once for each message whose term of office has not ended. */
   readonly reportSnapshot: (id: NodeId, succeeded: boolean) => void;
+}
+
+interface Transfer {
+  readonly to: NodeId;
+  readonly beganMs: number;
+  readonly ending: AbortController;
+  /** Set while the snapshot is open, and with the transport. */
+  index: number | undefined;
+}
+
+/** A member's last response to this member as its leader. */
+interface LastResponse {
+  readonly atMs: number;
+  /** See `SnapshotArrivals.expectedIndex`. */
+  readonly expectedIndex: number;
+}
+
+/** What ends with the leadership. */
+class Office extends Scope {
+  /** Members to which a snapshot is sent, until the result is reported to Raft. */
+  readonly underWay = new Set<NodeId>();
+  /** Members that get the snapshot of an earlier term, each with the function that releases its hold of the log. */
+  readonly awaited = new Map<NodeId, (keep: boolean) => void>();
+  /** Number of failures in a row. */
+  readonly failures = new Map<NodeId, number>();
 }
 
 /**
  * Sends the complete state to members that lag behind. Raft asks for a snapshot at some log position. What is
  * sent is the current state with its own position, which is the same or a later one. A kvorum with the same
  * data format gets LevelDB's files, every other member a bbolt file.
+ *
+ * A member's responses may name a snapshot that it will use in any term (`SnapshotArrivals`). When the leadership ends,
+ * only that one goes on. The next leader waits for it instead of sending its own, if its log continues it. A former leader
+ * keeps its hold of the log, so that it does not end a snapshot for lack of entries when it leads again.
  */
 export class OutgoingSnapshots {
+  readonly #electionTimeoutMs: number;
   readonly #dependencies: OutgoingSnapshotDependencies;
-  /** Until the result is reported to Raft. */
-  readonly #underWay = new Map<NodeId, Promise<void>>();
-  /** Members whose snapshot is open, and with the transport. */
-  readonly #recipients = new Set<NodeId>();
-  #transfers = 0;
-  /** Number of failures in a row. */
-  readonly #failures = new Map<NodeId, number>();
+  readonly #transfers = new Set<Transfer>();
+  /** Transfers with the pauses after them. */
+  readonly #attempts = new Set<Promise<void>>();
+  readonly #responses = new Map<NodeId, LastResponse>();
+  #office: Office;
 
-  constructor(dependencies: OutgoingSnapshotDependencies) {
+  constructor(
+    options: { readonly electionTimeoutMs: number },
+    dependencies: OutgoingSnapshotDependencies,
+  ) {
+    this.#electionTimeoutMs = options.electionTimeoutMs;
     this.#dependencies = dependencies;
+    this.#office = new Office(dependencies.scope);
   }
 
   /**
    * Sends the snapshot that Raft has requested with `message`. `reportSnapshot` tells Raft the result exactly
-   * once, in a later turn. So the transport's own report must not be passed to Raft.
+   * once, in a later turn, unless the leadership ends first. So the transport's own report must not be passed to Raft.
    */
   send(message: Message): void {
-    const { reportSnapshot, logger } = this.#dependencies;
-    const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT.value;
-    if (isBusy || this.#dependencies.scope.isClosed) {
+    const { holds, node } = this.#dependencies;
+    const { to } = message;
+    const office = this.#office;
+    const isFree = !office.underWay.has(to) && !office.isClosed;
+    office.awaited.get(to)?.(false);
+    office.awaited.delete(to);
+    const awaitedIndex = this.#continuedIndex(to);
+    if (isFree && awaitedIndex !== undefined) {
+      const release = holds.hold(awaitedIndex, () => node.matchIndex(to));
+      office.awaited.set(to, release);
+    } else if (isFree && this.#hasSlotFor(to)) {
+      const attempt = this.#attempt(message, office).finally(() => this.#attempts.delete(attempt));
+      this.#attempts.add(attempt);
+    } else {
       // Report it later, because Raft is still processing its current step.
-      queueMicrotask(() => reportSnapshot(message.to, false));
-      return;
+      queueMicrotask(() => this.#report(office, to, false));
     }
-    this.#transfers++;
-    const isLinkRenewed = this.#watchLink(message.to);
-    const sending = this.#send(message).then(
-      () => true,
-      (error: unknown) => {
-        const fields = { 'remote-peer-id': formatNodeId(message.to), error: errorText(error) };
-        logger.warn('failed to send a database snapshot', fields);
-        return false;
-      },
+  }
+
+  /** Call it for each response that may name a snapshot, before Raft gets it. */
+  responded(response: Message): void {
+    const { scope, node } = this.#dependencies;
+    const { from } = response;
+    if (node.matchIndex(from) === undefined) return;
+    this.#responses.set(from, { atMs: scope.nowMs(), expectedIndex: expectedIndexOf(response) });
+    const office = this.#office;
+    const release = office.awaited.get(from);
+    if (release === undefined || this.#continuedIndex(from) !== undefined) return;
+    office.awaited.delete(from);
+    release(true);
+    // After a success Raft probes the member, and so finds out whether the snapshot has arrived.
+    this.#report(office, from, true);
+  }
+
+  /** Call it when this member is not the leader any more. */
+  leadershipEnded(): void {
+    const office = this.#office;
+    this.#office = new Office(this.#dependencies.scope);
+    office.close();
+    for (const release of office.awaited.values()) release(true);
+    for (const { to, index, ending } of this.#transfers) {
+      if (index !== undefined && index === this.#responses.get(to)?.expectedIndex) continue;
+      ending.abort(new SnapshotRefusedError('this member is no longer the leader'));
+    }
+  }
+
+  /** The index of the snapshot that a member expects, if the log has the entries after it. */
+  #continuedIndex(id: NodeId): number | undefined {
+    const index = this.#responses.get(id)?.expectedIndex ?? 0;
+    return index > 0 && index + 1 >= this.#dependencies.node.oldestIndex ? index : undefined;
+  }
+
+  #hasSlotFor(id: NodeId): boolean {
+    const occupying = [...this.#transfers].filter(
+      ({ to, beganMs, ending }) =>
+        to !== id && !ending.signal.aborted && !this.#isSilent(to, beganMs),
     );
-    this.#underWay.set(
-      message.to,
-      sending.then(async (succeeded) => {
-        this.#transfers--;
-        if (succeeded) this.#failures.delete(message.to);
-        else await this.#pause(message.to, isLinkRenewed);
-        this.#underWay.delete(message.to);
-        reportSnapshot(message.to, succeeded);
-      }),
-    );
+    return occupying.length < MAX_CONCURRENT.value;
+  }
+
+  /** Whether a member has sent no response for an election timeout, counted from `sinceMs` at the earliest. */
+  #isSilent(id: NodeId, sinceMs = 0): boolean {
+    const heardMs = Math.max(sinceMs, this.#responses.get(id)?.atMs ?? 0);
+    return this.#dependencies.scope.nowMs() - heardMs >= this.#electionTimeoutMs;
+  }
+
+  /** A later term has its own requests, to which an old result does not apply. */
+  #report(office: Office, id: NodeId, succeeded: boolean): void {
+    if (office === this.#office) this.#dependencies.reportSnapshot(id, succeeded);
+  }
+
+  /** Raft sends no other snapshot to the member until this has reported, so a pause comes before the report. */
+  async #attempt(message: Message, office: Office): Promise<void> {
+    const { logger } = this.#dependencies;
+    const { to } = message;
+    const isLinkRenewed = this.#watchLink(to);
+    let succeeded = false;
+    office.underWay.add(to);
+    try {
+      await this.#transfer(message, office);
+      succeeded = true;
+      office.failures.delete(to);
+    } catch (error) {
+      const fields = { 'remote-peer-id': formatNodeId(to), error: errorText(error) };
+      if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
+      else logger.warn('failed to send a database snapshot', fields);
+      if (error instanceof ReceiverBusyError) await office.sleep(PAUSES.firstMs).catch(() => {});
+      else await this.#pause(to, office, isLinkRenewed);
+    }
+    office.underWay.delete(to);
+    this.#report(office, to, succeeded);
   }
 
   /**
@@ -113,26 +216,27 @@ export class OutgoingSnapshots {
     return roomOf(id) > backend.knownSizeBytes;
   }
 
+  /** Whether a snapshot is with the transport, or the member gets one of an earlier term. */
   isSendingTo(id: NodeId): boolean {
-    return this.#recipients.has(id);
+    if (this.#office.awaited.has(id)) return !this.#isSilent(id);
+    return this.#transfers.values().some(({ to, index }) => to === id && index !== undefined);
   }
 
   /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */
   async whenIdle(): Promise<void> {
-    await Promise.all(this.#underWay.values());
+    await Promise.all(this.#attempts);
   }
 
-  /** Raft sends no other snapshot to the member until the failure is reported. */
-  async #pause(id: NodeId, isLinkRenewed: () => boolean): Promise<void> {
-    const failures = this.#failures.get(id) ?? 0;
-    this.#failures.set(id, failures + 1);
+  async #pause(id: NodeId, office: Office, isLinkRenewed: () => boolean): Promise<void> {
+    if (office.isClosed) return;
+    const failures = office.failures.get(id) ?? 0;
+    office.failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
-    const { scope } = this.#dependencies;
     const hasFit = this.#fits(id);
     for (let leftMs = backOffMs(PAUSES, failures + 1); leftMs > 0; leftMs -= PAUSES.firstMs) {
-      await scope.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
-      if (scope.isClosed || (this.#fits(id) && (!hasFit || isLinkRenewed()))) return;
+      await office.sleep(Math.min(leftMs, PAUSES.firstMs)).catch(() => {});
+      if (office.isClosed || (this.#fits(id) && (!hasFit || isLinkRenewed()))) return;
     }
   }
 
@@ -143,28 +247,44 @@ export class OutgoingSnapshots {
   }
 
   /** Resolves when the other member has stored it. */
-  async #send(message: Message): Promise<void> {
-    const { backend, holds, node, formats } = this.#dependencies;
-    const wanted = message.snapshot?.metadata.index ?? 0;
-    const release = holds.hold(wanted, () => node.matchIndex(message.to));
+  async #transfer(message: Message, office: Office): Promise<void> {
+    const { scope, holds, node, traffic } = this.#dependencies;
+    const { to } = message;
+    for (const { to: other, ending } of this.#transfers) {
+      if (other === to) ending.abort(new SnapshotRefusedError('a newer snapshot has begun'));
+    }
+    const ending = new AbortController();
+    const transfer: Transfer = { to, beganMs: scope.nowMs(), ending, index: undefined };
+    const forget = scope.onClose(() => ending.abort(scope.signal.reason));
+    const release = holds.hold(message.snapshot?.metadata.index ?? 0, () => node.matchIndex(to));
     let isStored = false;
+    this.#transfers.add(transfer);
+    traffic.began(to);
     try {
-      const { signal } = this.#dependencies.scope;
-      const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
-      signal.throwIfAborted();
-      const database = await kind.open(backend, signal);
-      try {
-        const membership = await database.membership();
-        const snapshot = this.#describe(database, membership, message);
-        this.#recipients.add(message.to);
-        await this.#hand({ ...message, snapshot }, database);
-        isStored = true;
-      } finally {
-        this.#recipients.delete(message.to);
-        await database.close();
-      }
+      await this.#openAndSend(message, transfer);
+      isStored = true;
     } finally {
-      release(isStored);
+      traffic.ended(to, isStored);
+      this.#transfers.delete(transfer);
+      release(isStored || office !== this.#office);
+      forget();
+    }
+  }
+
+  async #openAndSend(message: Message, transfer: Transfer): Promise<void> {
+    const { backend, formats } = this.#dependencies;
+    const { signal } = transfer.ending;
+    const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
+    signal.throwIfAborted();
+    const database = await kind.open(backend, signal);
+    try {
+      const snapshot = this.#describe(database, await database.membership(), message);
+      signal.throwIfAborted();
+      transfer.index = snapshot.metadata.index;
+      await this.#hand({ ...message, snapshot }, database, signal);
+    } finally {
+      transfer.index = undefined;
+      await database.close();
     }
   }
 
@@ -185,7 +305,7 @@ export class OutgoingSnapshots {
     return { data: v2Store, metadata: { index, term, confState } };
   }
 
-  #hand(message: Message, database: SentState): Promise<void> {
+  #hand(message: Message, database: SentState, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       // The transport always calls `closed` once.
       this.#dependencies.transport.sendSnapshot({
@@ -193,6 +313,7 @@ export class OutgoingSnapshots {
         database: database.blocks(),
         sizeBytes: database.sizeBytes,
         areFiles: database instanceof FileSnapshot,
+        signal,
         closed: (error) => (error === undefined ? resolve() : reject(error)),
       });
     });

@@ -5,12 +5,18 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import type { OutgoingSnapshot } from '../../../src/peer/index.js';
-import { type Message, MessageType } from '../../../src/raft/index.js';
+import { type OutgoingSnapshot, ReceiverBusyError } from '../../../src/peer/index.js';
+import {
+  createMessage,
+  type Message,
+  MessageType,
+  withExpectedIndex,
+} from '../../../src/raft/index.js';
 import {
   IncomingSnapshots,
   LogHolds,
   OutgoingSnapshots,
+  SnapshotTraffic,
   StagingDirectory,
 } from '../../../src/server/snapshots/index.js';
 import { Backend } from '../../../src/storage/backend/index.js';
@@ -57,22 +63,54 @@ async function createSender(test: TestContext) {
     roomBytes: Infinity,
     healedCount: 0,
   };
-  const outgoing = new OutgoingSnapshots({
-    backend,
-    scope: clock.scope,
-    holds,
-    formats: { takesFiles: async () => false },
-    healedCount: () => member.healedCount,
-    node: { matchIndex: () => member.matchIndex },
-    logger: silentLogger,
-    transport: {
-      sendSnapshot: (snapshot) => void sent.push(snapshot),
-      activeSinceMs: () => member.activeSinceMs,
+  const node = { matchIndex: () => member.matchIndex, oldestIndex: 1 };
+  /** Members in it never say which format they take, so their snapshots stay unopened. */
+  const mute = new Set<bigint>();
+  const asked: bigint[] = [];
+  function takesFiles(id: bigint): Promise<boolean> {
+    asked.push(id);
+    return mute.has(id) ? new Promise(() => {}) : Promise.resolve(false);
+  }
+  const outgoing = new OutgoingSnapshots(
+    { electionTimeoutMs: 1000 },
+    {
+      traffic: new SnapshotTraffic(clock),
+      backend,
+      scope: clock.scope,
+      holds,
+      formats: { takesFiles },
+      healedCount: () => member.healedCount,
+      node,
+      logger: silentLogger,
+      transport: {
+        sendSnapshot: (snapshot) => void sent.push(snapshot),
+        activeSinceMs: () => member.activeSinceMs,
+      },
+      roomOf: () => member.roomBytes,
+      reportSnapshot: (id, succeeded) => void reports.push(`${id} ${succeeded}`),
     },
-    roomOf: () => member.roomBytes,
-    reportSnapshot: (id, succeeded) => void reports.push(`${id} ${succeeded}`),
-  });
-  return { backend, clock, holds, member, sent, reports, outgoing };
+  );
+  const respond = (from: bigint, expectedIndex = 0): void => {
+    const response = createMessage({ type: MessageType.heartbeatResponse, from });
+    outgoing.responded(withExpectedIndex(response, expectedIndex));
+  };
+  /** Fails one attempt; resolves when the pause after it has begun. */
+  async function fail(error: Error): Promise<void> {
+    const attempt = sent.length + 1;
+    outgoing.send(snapshotMessage(MEMBER, 10));
+    await until(() => sent.length === attempt);
+    sent.at(-1)?.closed(error);
+    await until(() => holds.lowest === undefined && clock.timerCount === 1);
+  }
+  /** Fails one attempt; resolves to the pause after it. */
+  async function pauseMsAfter(error: Error): Promise<number> {
+    await fail(error);
+    const startMs = clock.nowMs();
+    await reportsAfter(clock, reports, reports.length + 1);
+    return clock.nowMs() - startMs;
+  }
+  const parts = { backend, clock, holds, member, node, mute, asked, sent, reports, outgoing };
+  return { ...parts, respond, fail, pauseMsAfter };
 }
 
 /** What Raft wants sent: the state at an index that it remembers. */
@@ -184,17 +222,10 @@ describe('a snapshot on its way out', () => {
   });
 
   it('is tried again after longer and longer pauses', async (test) => {
-    const { clock, holds, sent, reports, outgoing } = await createSender(test);
+    const { pauseMsAfter } = await createSender(test);
     const pausesMs: number[] = [];
     for (let attempt = 1; attempt <= 9; attempt++) {
-      outgoing.send(snapshotMessage(MEMBER, 10));
-      await until(() => sent.length === attempt);
-      sent[attempt - 1]?.closed(new Error('no space left on device'));
-      // The pause begins when the state has been closed.
-      await until(() => holds.lowest === undefined && clock.timerCount === 1);
-      const startMs = clock.nowMs();
-      await reportsAfter(clock, reports, attempt);
-      pausesMs.push(clock.nowMs() - startMs);
+      pausesMs.push(await pauseMsAfter(new Error('no space left on device')));
     }
     const expectedSeconds = [1, 2, 4, 8, 16, 32, 64, 120, 120];
     assert.deepEqual(
@@ -231,6 +262,27 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseSeconds({ healedCount: 2 }), 1);
   });
 
+  it('is tried again after a second while its receiver is busy, which is no failure', async (test) => {
+    const { pauseMsAfter } = await createSender(test);
+    for (let attempt = 1; attempt <= 3; attempt++) {
+      assert.equal(await pauseMsAfter(new ReceiverBusyError('busy')), 1000);
+    }
+    assert.equal(await pauseMsAfter(new Error('connection closed')), 1000);
+  });
+
+  it('does not wait for the slots of members that are silent', async (test) => {
+    const { clock, mute, asked, outgoing, respond } = await createSender(test);
+    for (const id of [2n, 3n, 4n]) mute.add(id);
+    for (const id of mute) outgoing.send(snapshotMessage(id, 10));
+    for (const answering of [[2n, 3n], [2n]]) {
+      assert.deepEqual(asked, [2n, 3n]);
+      clock.advance(1000);
+      for (const id of answering) respond(id);
+      outgoing.send(snapshotMessage(4n, 10));
+    }
+    assert.deepEqual(asked, [2n, 3n, 4n]);
+  });
+
   it('keeps the log behind it while it is sent, and then what the member does not have', async (test) => {
     const { clock, holds, member, sent, reports, outgoing } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 17));
@@ -264,6 +316,70 @@ describe('a snapshot on its way out', () => {
     await until(() => reports.length === 2);
     assert.deepEqual(reports, [`${MEMBER} false`, `${MEMBER} false`]);
     assert.equal(holds.lowest, undefined);
+  });
+});
+
+describe('when the leadership ends', () => {
+  it('a pause ends too, and the next term begins without failures', async (test) => {
+    const { reports, outgoing, fail, pauseMsAfter } = await createSender(test);
+    const error = new Error('connection closed');
+    for (const expected of [1000, 2000, 4000]) assert.equal(await pauseMsAfter(error), expected);
+    await fail(error);
+    outgoing.leadershipEnded();
+    await outgoing.whenIdle();
+    assert.equal(reports.length, 3, 'Raft does not hear of an earlier term');
+    assert.equal(await pauseMsAfter(error), 1000);
+  });
+
+  it('a snapshot that is being opened is not sent, and does not delay the next', async (test) => {
+    const { sent, outgoing } = await createSender(test);
+    outgoing.send(snapshotMessage(MEMBER, 10));
+    await turns(1);
+    outgoing.leadershipEnded();
+    outgoing.send({ ...snapshotMessage(MEMBER, 10), term: 11 });
+    await until(() => sent.length === 1);
+    sent[0]?.closed(undefined);
+    await outgoing.whenIdle();
+    assert.deepEqual(
+      sent.map(({ message }) => message.term),
+      [11],
+    );
+  });
+
+  for (const isNamed of [true, false]) {
+    it(`a snapshot ${isNamed ? 'goes on if' : 'ends unless'} its receiver has named it, and the log is kept`, async (test) => {
+      const { sent, holds, outgoing, respond } = await createSender(test);
+      outgoing.send(snapshotMessage(MEMBER, 10));
+      await until(() => sent.length === 1);
+      respond(MEMBER, isNamed ? database.index : 0);
+      outgoing.leadershipEnded();
+      assert.equal(sent[0]?.signal?.aborted, !isNamed);
+      sent[0]?.closed(new Error('connection closed'));
+      await outgoing.whenIdle();
+      assert.equal(holds.lowest, 10);
+    });
+  }
+});
+
+describe("a member that gets a former leader's snapshot", () => {
+  it('is waited for, with the log after that snapshot', async (test) => {
+    const { asked, holds, reports, outgoing, respond } = await createSender(test);
+    respond(MEMBER, 7);
+    outgoing.send(snapshotMessage(MEMBER, 10));
+    respond(MEMBER, 7);
+    await turns(5);
+    assert.deepEqual([asked, reports, holds.lowest], [[], [], 7]);
+    respond(MEMBER);
+    assert.deepEqual([asked, reports, holds.lowest], [[], [`${MEMBER} true`], 7]);
+  });
+
+  it('gets a new one at once if the log does not continue it', async (test) => {
+    const { node, mute, asked, outgoing, respond } = await createSender(test);
+    mute.add(MEMBER);
+    node.oldestIndex = 9;
+    respond(MEMBER, 7);
+    outgoing.send(snapshotMessage(MEMBER, 10));
+    assert.deepEqual(asked, [MEMBER]);
   });
 });
 
