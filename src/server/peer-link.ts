@@ -12,6 +12,7 @@ import type {
   RaftTransport,
 } from '../peer/index.js';
 import {
+  expectedIndexOf,
   type Message,
   MessageType,
   type NodeId,
@@ -22,6 +23,7 @@ import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import {
+  FollowerHold,
   type IncomingSnapshots,
   type LogHolds,
   OutgoingSnapshots,
@@ -98,6 +100,7 @@ export class PeerLink {
   readonly #localId: NodeId;
   readonly #outgoing: OutgoingSnapshots;
   readonly #arrivals: SnapshotArrivals;
+  readonly #followerHold: FollowerHold;
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
   #health: PeerHealth | undefined;
@@ -132,6 +135,7 @@ export class PeerLink {
         removedFromCluster: (id) => this.#removals?.removedBy(id),
       },
     });
+    this.#followerHold = new FollowerHold(dependencies.holds, driver.node);
     this.#arrivals = new SnapshotArrivals(options, {
       clock: scope,
       driver,
@@ -185,13 +189,16 @@ export class PeerLink {
   /** The message with what this member adds to Raft's fields. */
   #extended(plain: Message): Message {
     const message = (isHeartbeat(plain) && this.#health?.sending(plain)) || plain;
-    const index = namesExpectedSnapshot(message) ? this.#arrivals.expectedIndex : 0;
+    let index = 0;
+    if (message.type === MessageType.heartbeat) index = this.#outgoing.indexToKeep(message.to);
+    else if (namesExpectedSnapshot(message)) index = this.#arrivals.expectedIndex;
     return index === 0 ? message : withExpectedIndex(message, index);
   }
 
-  /** Call it when Raft's role has changed, and this member is not the leader. */
-  leadershipEnded(): void {
+  /** Call it whenever Raft's role or leader changes, before the messages of that step are sent. */
+  roleChanged(): void {
     this.#outgoing.leadershipEnded();
+    this.#followerHold.leaderChanged();
   }
 
   /** Grows while a large message or a snapshot of that member is arriving. For the leader, a former leader's snapshot counts too. */
@@ -222,7 +229,11 @@ export class PeerLink {
       if (namesExpectedSnapshot(message)) this.#outgoing.responded(message);
     }
     driver.receive(messages);
-    for (const { type, snapshot } of messages) {
+    for (const message of messages) {
+      const { type, from, snapshot } = message;
+      if (type === MessageType.heartbeat && from === driver.leader) {
+        this.#followerHold.named(expectedIndexOf(message));
+      }
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
       if (type !== MessageType.snapshot || snapshot === undefined) continue;
       void incoming.delivered(snapshot.metadata.index);

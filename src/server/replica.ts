@@ -348,10 +348,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
 
   roleChanged({ leader }: SoftState): void {
     const { log, state, metrics } = this.#data;
-    if (leader !== log.memberId) {
-      state.lessor.demote();
-      this.peers.leadershipEnded();
-    }
+    if (leader !== log.memberId) state.lessor.demote();
+    this.peers.roleChanged();
     this.#logLeader(leader);
     this.timeouts.leaderIs(leader);
     metrics.leaderIs(leader);

@@ -308,7 +308,7 @@ const readerBounds = (small: Small): Bound[] => [
   ],
   [
     'tables kept for other members',
-    `${outgoing.MAX_CONCURRENT.value} states for snapshots, each until ${time(snapshotIdleTimeoutMs)} without progress, or about ${minutes(sender.MAX_PIECE_WAIT_MS)} minutes if its receiver still answers; one for a repair, until ${time(donor.IDLE_MS)} of silence`,
+    `${outgoing.MAX_CONCURRENT.value} states for snapshots and one for each silent member, each until ${time(snapshotIdleTimeoutMs)} without progress, or about ${minutes(sender.MAX_PIECE_WAIT_MS)} minutes if its receiver still answers; one for a repair, until ${time(donor.IDLE_MS)} of silence`,
     '`OutgoingSnapshots`, `StateDonor`',
     'headroom',
   ],

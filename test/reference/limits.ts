@@ -297,7 +297,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['`--election-timeout`', time(validate.MAXIMUM_ELECTION_MS), 'no start'],
     ['changes of members that wait', count(membershipChanges.MAX_WAITING), '`too many requests`'],
     [
-      'snapshots sent to members at a time',
+      'snapshots sent at a time to members that answer',
       count(outgoingSnapshots.MAX_CONCURRENT.value),
       'others wait',
     ],

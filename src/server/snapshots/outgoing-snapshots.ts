@@ -16,7 +16,7 @@ import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
 import { FileSnapshot, type SentState } from './file-snapshot.js';
 import { type DatabaseMembership, includesMember } from './frozen-membership.js';
-import type { LogHolds } from './log-holds.js';
+import { continues, HOLD_AFTER_MS, type LogHolds } from './log-holds.js';
 import type { PeerFormats } from './peer-formats.js';
 import type { SnapshotTraffic } from './traffic.js';
 
@@ -42,7 +42,7 @@ export interface OutgoingSnapshotDependencies {
   /** See `Health.healedCount`. */
   readonly healedCount: (id: NodeId) => number;
   readonly logger: Logger;
-  readonly node: Pick<RaftView, 'matchIndex' | 'oldestIndex'>;
+  readonly node: Pick<RaftView, 'matchIndex' | 'oldestIndex' | 'isReplicating'>;
   readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
   /** What a member that is short of room has free for a snapshot; infinite for all others. */
@@ -72,6 +72,8 @@ class Office extends Scope {
   readonly underWay = new Set<NodeId>();
   /** Members that get the snapshot of an earlier term, each with the function that releases its hold of the log. */
   readonly awaited = new Map<NodeId, (keep: boolean) => void>();
+  /** Members that get a snapshot, each with the entry after which it will need the log, until they follow. */
+  readonly needs = new Map<NodeId, number>();
   /** Number of failures in a row. */
   readonly failures = new Map<NodeId, number>();
 }
@@ -82,8 +84,8 @@ class Office extends Scope {
  * data format gets LevelDB's files, every other member a bbolt file.
  *
  * A member's responses may name a snapshot that it will use in any term (`SnapshotArrivals`). When the leadership ends,
- * only that one goes on. The next leader waits for it instead of sending its own, if its log continues it. A former leader
- * keeps its hold of the log, so that it does not end a snapshot for lack of entries when it leads again.
+ * only that one goes on. The next leader waits for it instead of sending its own, if its log continues it. All members keep
+ * their logs for that: see `FollowerHold`.
  */
 export class OutgoingSnapshots {
   readonly #electionTimeoutMs: number;
@@ -116,7 +118,10 @@ export class OutgoingSnapshots {
     office.awaited.delete(to);
     const awaitedIndex = this.#continuedIndex(to);
     if (isFree && awaitedIndex !== undefined) {
-      const release = holds.hold(awaitedIndex, () => node.matchIndex(to));
+      // Raft will probe the member at the index that it has asked for.
+      const index = Math.min(awaitedIndex, message.snapshot?.metadata.index ?? 0);
+      const release = holds.hold(index, () => node.matchIndex(to));
+      office.needs.set(to, awaitedIndex);
       office.awaited.set(to, release);
     } else if (isFree && this.#hasSlotFor(to)) {
       const attempt = this.#attempt(message, office).finally(() => this.#attempts.delete(attempt));
@@ -142,7 +147,7 @@ export class OutgoingSnapshots {
     this.#report(office, from, true);
   }
 
-  /** Call it when this member is not the leader any more. */
+  /** Call it whenever the leader changes. */
   leadershipEnded(): void {
     const office = this.#office;
     this.#office = new Office(this.#dependencies.scope);
@@ -154,10 +159,21 @@ export class OutgoingSnapshots {
     }
   }
 
+  /** The index after which this follower should keep its log for the snapshots of others; 0 if there are none. */
+  indexToKeep(follower: NodeId): number {
+    const { scope, node } = this.#dependencies;
+    const { needs } = this.#office;
+    for (const id of needs.keys()) {
+      const silentMs = scope.nowMs() - (this.#responses.get(id)?.atMs ?? 0);
+      if (node.isReplicating(id) || silentMs >= HOLD_AFTER_MS) needs.delete(id);
+    }
+    return needs.size === 0 || needs.has(follower) ? 0 : Math.min(...needs.values());
+  }
+
   /** The index of the snapshot that a member expects, if the log has the entries after it. */
   #continuedIndex(id: NodeId): number | undefined {
     const index = this.#responses.get(id)?.expectedIndex ?? 0;
-    return index > 0 && index + 1 >= this.#dependencies.node.oldestIndex ? index : undefined;
+    return continues(this.#dependencies.node, index) ? index : undefined;
   }
 
   #hasSlotFor(id: NodeId): boolean {
@@ -181,16 +197,18 @@ export class OutgoingSnapshots {
 
   /** Raft sends no other snapshot to the member until this has reported, so a pause comes before the report. */
   async #attempt(message: Message, office: Office): Promise<void> {
-    const { logger } = this.#dependencies;
+    const { logger, backend } = this.#dependencies;
     const { to } = message;
     const isLinkRenewed = this.#watchLink(to);
     let succeeded = false;
     office.underWay.add(to);
+    office.needs.set(to, backend.consistentIndex);
     try {
       await this.#transfer(message, office);
       succeeded = true;
       office.failures.delete(to);
     } catch (error) {
+      office.needs.delete(to);
       const fields = { 'remote-peer-id': formatNodeId(to), error: errorText(error) };
       if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
       else logger.warn('failed to send a database snapshot', fields);

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { OutgoingSnapshot } from '../../../src/peer/index.js';
-import type { ServerOptions } from '../../../src/server/index.js';
 import { PeerLink } from '../../../src/server/peer-link.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/index.js';
 import type { SimMachine } from '../../sim/member.js';
@@ -24,12 +23,11 @@ async function* inPieces(database: AsyncIterable<Uint8Array>): AsyncGenerator<Bu
 interface Senders {
   /** They finish what they have begun, as etcd and kvorum 0.6.0 do. */
   readonly sendOn?: boolean;
-  readonly server?: Partial<ServerOptions>;
 }
 
 /** Resolves when the first snapshot has been on its way for two seconds. */
-async function startSnapshot(test: TestContext, { sendOn = false, server }: Senders = {}) {
-  const scene = await start({ ...SHORT_LOG, ...server });
+async function startSnapshot(test: TestContext, { sendOn = false }: Senders = {}) {
+  const scene = await start(SHORT_LOG);
   const { cluster, follower, third, load } = scene;
   const { network, scheduler, machines } = cluster;
   /** How long a piece from that machine takes. */
@@ -111,7 +109,7 @@ describe('at the first change of the leader', () => {
     assert.equal(sent[0]?.signal?.aborted, true);
   });
 
-  it('a snapshot that has arrived and is being staged is used', async (test) => {
+  it('a snapshot that has arrived and is being staged is used, since the next leader has kept its log', async (test) => {
     const { save } = IncomingSnapshots.prototype;
     const arrived = Promise.withResolvers<void>();
     const staged = Promise.withResolvers<void>();
@@ -122,6 +120,7 @@ describe('at the first change of the leader', () => {
     }
     test.mock.method(IncomingSnapshots.prototype, 'save', saveSlowly);
     const { cluster, third, outcomes, write, catchUpMs } = await startSnapshot(test);
+    await write(2000, third);
     await cluster.settle(arrived.promise);
     await cluster.run(500);
     await cluster.lead(third);
@@ -181,4 +180,12 @@ describe('at further changes of the leader', () => {
     assert.ok((await catchUpMs()) < SNAPSHOT_MS + 1000);
     assert.deepEqual(outcomes, ['ended', 'ended', 'stored']);
   });
+});
+
+it('the other followers truncate their logs again once the receiver has caught up', async (test) => {
+  const { cluster, third, write, catchUpMs } = await startSnapshot(test);
+  await catchUpMs();
+  const { lastIndex } = serverOf(third).raft.driver.node;
+  await write(2000, third);
+  await cluster.until(() => serverOf(third).raft.driver.node.oldestIndex > lastIndex);
 });

@@ -63,7 +63,7 @@ async function createSender(test: TestContext) {
     roomBytes: Infinity,
     healedCount: 0,
   };
-  const node = { matchIndex: () => member.matchIndex, oldestIndex: 1 };
+  const node = { matchIndex: () => member.matchIndex, oldestIndex: 1, isReplicating: () => false };
   /** Members in it never say which format they take, so their snapshots stay unopened. */
   const mute = new Set<bigint>();
   const asked: bigint[] = [];
