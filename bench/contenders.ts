@@ -39,13 +39,20 @@ export function contendersOf(
   nodes: readonly string[] = [],
 ): Contender[] {
   if (directories.length > 0) return directories.map((path) => serverAt(join(path, 'etcd'), path));
-  const etcd = alone ? undefined : (process.env.KVORUM_BENCH_ETCD ?? findOnPath('etcd'));
+  const etcd = alone ? undefined : etcdContender();
   if (etcd === undefined && !alone) console.error('no etcd on PATH, and no KVORUM_BENCH_ETCD');
   return [
-    ...(etcd === undefined ? [] : [serverAt(etcd, etcd)]),
+    ...(etcd === undefined ? [] : [etcd]),
     ...builds.map(otherBuild),
     ...(nodes.length > 0 ? nodes.map(kvorumOn) : [kvorumContender()]),
   ];
+}
+
+/** The server at `path`; undefined if none is named, and there is no etcd on the PATH. */
+export function etcdContender(
+  path = process.env.KVORUM_BENCH_ETCD ?? findOnPath('etcd'),
+): Contender | undefined {
+  return path === undefined ? undefined : serverAt(path, path);
 }
 
 /** This repository's bin/etcd, or KVORUM_SERVER. */

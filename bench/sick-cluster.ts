@@ -1,4 +1,4 @@
-/** What `sick-member.ts` and `hung-disk.ts` share. Use it only within `runIsolated`. */
+/** What `sick-member.ts`, `hung-disk.ts` and `scenes/` share. Use it only within `runIsolated`. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -76,7 +76,12 @@ export function startClient(
   return steady;
 }
 
-export function linkEndOf({ cluster }: Scene, member: ClusterMember): LinkEnd {
+/** The program of the cluster's member at `index`, which {@link linkEndOf} can tell from the others. */
+export function memberProgram(program: Program, index: number): Program {
+  return inGroup(withoutTestDisk(program), FIRST_GROUP_ID + index);
+}
+
+export function linkEndOf({ cluster }: Pick<Scene, 'cluster'>, member: ClusterMember): LinkEnd {
   const groupId = FIRST_GROUP_ID + cluster.members.indexOf(member);
   return { groupId, peerPort: Number(new URL(member.peerUrl).port) };
 }
@@ -88,7 +93,7 @@ async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cl
   return Cluster.start(cleanup, {
     size: 3,
     flags: flagsFor(options.contender, options.kvorumFlags),
-    programs: paths.map((_, index) => programOf(cleanup, options, FIRST_GROUP_ID + index)),
+    programs: paths.map((_, index) => programOf(cleanup, options, index)),
     memberFlags: paths.map((path) => [`--data-dir=${path}`]),
   });
 }
@@ -96,9 +101,9 @@ async function startCluster(cleanup: Cleanup, options: SceneOptions): Promise<Cl
 function programOf(
   cleanup: Cleanup,
   { contender, limitBytes }: SceneOptions,
-  groupId: number,
+  index: number,
 ): Program {
-  const program = inGroup(withoutTestDisk(contender.program), groupId);
+  const program = memberProgram(contender.program, index);
   if (limitBytes === undefined) return program;
   const container = new Container(randomUUID(), limitBytes);
   cleanup.after(() => container.remove());

@@ -1,6 +1,7 @@
 import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { KV } from '../src/proto/generated/etcdserverpb.js';
+import { KV, Lease } from '../src/proto/generated/etcdserverpb.js';
+import { Dice } from '../test/support/dice.js';
 import { type EtcdClient, prefixEnd } from '../test/support/etcd-client.js';
 import type { Call } from './call-log.js';
 
@@ -8,6 +9,8 @@ const PREFIX = '/steady/';
 const VALUE_BYTES = { least: 2000, most: 4000 };
 /** A second more than a server's own timeout for a request. */
 const DEADLINE = { timeoutMs: 8000 };
+
+const RENEWAL_INTERVAL_MS = 2000;
 
 /** Each write has a key of its own, so the key's version counts how often the write was applied. */
 export function write(client: EtcdClient): Promise<unknown> {
@@ -26,6 +29,13 @@ export async function countAppliedTwice(client: EtcdClient): Promise<number> {
   return kvs.filter(({ version }) => version > 1).length;
 }
 
+export interface SteadyOptions {
+  /** Draws the moments of the calls, so that they can be the same for two servers. */
+  readonly dice?: Dice;
+  /** It is renewed at a fixed interval, each time in a call of its own. */
+  readonly lease?: bigint;
+}
+
 /**
  * Writes and reads linearizably at one member, from its construction on. Calls begin at random moments, whether or not
  * earlier ones are answered, and are never sent again.
@@ -34,19 +44,29 @@ export class SteadyClient {
   /** The calls that have ended. */
   readonly writes: Call[] = [];
   readonly reads: Call[] = [];
+  readonly renewals: Call[] = [];
   readonly #loads: Promise<void>[];
   #isStopped = false;
 
   /** `perSecond` is the number of writes, and also that of reads. */
-  constructor(client: EtcdClient, perSecond = 30) {
+  constructor(client: EtcdClient, perSecond = 30, options: SteadyOptions = {}) {
+    const { dice = new Dice(randomInt(2 ** 32)), lease } = options;
+    // Each load has its own dice, or else the order of their timers would change the moments.
+    const randomPauses = (): (() => number) => {
+      const own = new Dice(dice.below(2 ** 32));
+      return () => (-Math.log(1 - own.below(2 ** 32) / 2 ** 32) * 1000) / perSecond;
+    };
     this.#loads = [
-      this.#repeat(() => write(client), perSecond, this.writes),
-      this.#repeat(() => read(client), perSecond, this.reads),
+      this.#repeat(() => write(client), randomPauses(), this.writes),
+      this.#repeat(() => read(client), randomPauses(), this.reads),
     ];
+    if (lease === undefined) return;
+    const renew = () => client.call(Lease.methods.leaseKeepAlive, { id: lease }, DEADLINE);
+    this.#loads.push(this.#repeat(renew, () => RENEWAL_INTERVAL_MS, this.renewals));
   }
 
   get calls(): Call[] {
-    return [...this.writes, ...this.reads];
+    return [...this.writes, ...this.reads, ...this.renewals];
   }
 
   /** Waits for the calls under way. */
@@ -55,7 +75,7 @@ export class SteadyClient {
     await Promise.all(this.#loads);
   }
 
-  async #repeat(call: () => Promise<unknown>, perSecond: number, ended: Call[]): Promise<void> {
+  async #repeat(call: () => Promise<unknown>, pauseMs: () => number, ended: Call[]): Promise<void> {
     const calls: Promise<unknown>[] = [];
     for (let dueMs = performance.now(); !this.#isStopped;) {
       const startMs = performance.now();
@@ -66,7 +86,7 @@ export class SteadyClient {
           (error: Error) => end(error.message),
         ),
       );
-      dueMs -= (Math.log(1 - Math.random()) * 1000) / perSecond;
+      dueMs += pauseMs();
       await delay(Math.max(0, dueMs - performance.now()));
     }
     await Promise.all(calls);

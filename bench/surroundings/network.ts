@@ -7,6 +7,8 @@ import { NativeProgram, runTool } from './native-program.js';
 
 const DEVICE = 'delay';
 const ROUTING_TABLE = 100;
+/** What waits before a slow link. Further packets are dropped. */
+const QUEUE_BYTES = 30_000;
 const KERNEL_SETTINGS = {
   // Packets from and to 127.0.0.1 may pass the device.
   'conf/all/route_localnet': 1,
@@ -71,17 +73,88 @@ export async function dropBetween(
   others: readonly LinkEnd[],
   passingBytes = 0,
 ): Promise<void> {
-  const mark = (from: LinkEnd, to: LinkEnd): string =>
-    `add rule ip links out meta skgid ${from.groupId} tcp dport ${to.peerPort} ct mark set 1`;
-  await nft([
-    'add table ip links',
-    'add chain ip links out { type filter hook output priority 0; }',
-    ...others.flatMap((other) => [mark(one, other), mark(other, one)]),
-    // A drop on the way out would be reported to the sender's TCP.
-    'add chain ip links in { type filter hook input priority 0; }',
-    `add rule ip links in ct mark 1 meta length > ${passingBytes} drop`,
+  await filterBetween(cleanup, one, others, 'in', [`meta length > ${passingBytes} drop`]);
+}
+
+/** Like {@link dropBetween}, for a random share of the packets. */
+export async function loseBetween(
+  cleanup: Cleanup,
+  one: LinkEnd,
+  others: readonly LinkEnd[],
+  percent: number,
+): Promise<void> {
+  await filterBetween(cleanup, one, others, 'in', [`numgen random mod 100 < ${percent} drop`]);
+}
+
+/** Like {@link dropBetween}, but new connections are refused, and open ones work. */
+export async function refuseBetween(
+  cleanup: Cleanup,
+  one: LinkEnd,
+  others: readonly LinkEnd[],
+): Promise<void> {
+  const rule = 'tcp flags & (syn | ack) == syn reject with tcp reset';
+  await filterBetween(cleanup, one, others, 'in', [rule]);
+}
+
+let queueCount = 0;
+
+/** Like {@link dropBetween}, but all these links share one rate in each direction. Call {@link useEthernetPackets} first. */
+export async function throttleBetween(
+  cleanup: Cleanup,
+  one: LinkEnd,
+  others: readonly LinkEnd[],
+  kilobitsPerSecond: number,
+): Promise<void> {
+  const tc = (line: string) => runTool('tc', ...line.split(' '));
+  // Packets without a class pass unshaped.
+  if (queueCount === 0) tc('qdisc add dev lo root handle 1: htb');
+  const [inward, outward] = [`1:${++queueCount}`, `1:${++queueCount}`];
+  for (const id of [inward, outward]) {
+    tc(`class add dev lo parent 1: classid ${id} htb rate ${kilobitsPerSecond}kbit quantum 1514`);
+    tc(`qdisc add dev lo parent ${id} bfifo limit ${QUEUE_BYTES}`);
+  }
+  await filterBetween(cleanup, one, others, 'out', [
+    `meta priority set ${inward}`,
+    `meta skgid ${one.groupId} meta priority set ${outward}`,
   ]);
-  cleanup.after(() => nft(['delete table ip links']));
+}
+
+/** Loopback would pass 64 KB as one packet, which is lost or queued as a whole. Use it only within `runIsolated`. */
+export function useEthernetPackets(): void {
+  ip('link set lo mtu 1500 gso_max_segs 1');
+}
+
+/** A connection's mark has one of its 32 bits for each filter that is in force. */
+const usedBits = new Set<number>();
+
+/**
+ * Until `cleanup` ends, applies rules of nft to the packets between a member and each of `others`. Packets are dropped
+ * on their way `in`, because a drop on the way `out` would be reported to the sender's TCP.
+ */
+async function filterBetween(
+  cleanup: Cleanup,
+  one: LinkEnd,
+  others: readonly LinkEnd[],
+  chain: 'in' | 'out',
+  rules: readonly string[],
+): Promise<void> {
+  let bit = 1;
+  while (usedBits.has(bit)) bit *= 2;
+  usedBits.add(bit);
+  const table = `ip links${bit}`;
+  const mark = (from: LinkEnd, to: LinkEnd): string =>
+    `add rule ${table} out meta skgid ${from.groupId} tcp dport ${to.peerPort} ct mark set ct mark | ${bit}`;
+  await nft([
+    `add table ${table}`,
+    `add chain ${table} out { type filter hook output priority 0; }`,
+    ...others.flatMap((other) => [mark(one, other), mark(other, one)]),
+    `add chain ${table} in { type filter hook input priority 0; }`,
+    ...rules.map((rule) => `add rule ${table} ${chain} ct mark & ${bit} != 0 ${rule}`),
+  ]);
+  cleanup.after(async () => {
+    await nft([`delete table ${table}`]);
+    usedBits.delete(bit);
+  });
 }
 
 async function nft(lines: readonly string[]): Promise<void> {

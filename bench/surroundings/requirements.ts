@@ -46,7 +46,15 @@ export const FOR_DISKS: readonly Requirement[] = [
   },
 ];
 
-export const FOR_SICK_MEMBER: readonly Requirement[] = [...FOR_DISKS, program('nft', 'nftables')];
+const NFT = program('nft', 'nftables');
+
+export const FOR_SICK_MEMBER: readonly Requirement[] = [...FOR_DISKS, NFT];
+
+export const FOR_SCENES: readonly Requirement[] = [
+  ...FOR_ISOLATION,
+  NFT,
+  program('tc', 'iproute2'),
+];
 
 export const FOR_ROWS: readonly Requirement[] = [
   ...new Set([...FOR_DELAY, ...FOR_DISKS]),
