@@ -55,6 +55,8 @@ interface Transfer {
   readonly to: NodeId;
   readonly beganMs: number;
   readonly ending: AbortController;
+  /** Whether the member has said which format it takes. Until then, the attempt has cost nothing. */
+  hasBegunReading: boolean;
   /** Set while the snapshot is open, and with the transport. */
   index: number | undefined;
 }
@@ -197,14 +199,21 @@ export class OutgoingSnapshots {
 
   /** Raft sends no other snapshot to the member until this has reported, so a pause comes before the report. */
   async #attempt(message: Message, office: Office): Promise<void> {
-    const { logger, backend } = this.#dependencies;
+    const { scope, logger, backend } = this.#dependencies;
     const { to } = message;
     const isLinkRenewed = this.#watchLink(to);
+    const transfer: Transfer = {
+      to,
+      beganMs: scope.nowMs(),
+      ending: new AbortController(),
+      hasBegunReading: false,
+      index: undefined,
+    };
     let succeeded = false;
     office.underWay.add(to);
     office.needs.set(to, backend.consistentIndex);
     try {
-      await this.#transfer(message, office);
+      await this.#transfer(message, transfer, office);
       succeeded = true;
       office.failures.delete(to);
     } catch (error) {
@@ -212,8 +221,9 @@ export class OutgoingSnapshots {
       const fields = { 'remote-peer-id': formatNodeId(to), error: errorText(error) };
       if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
       else logger.warn('failed to send a database snapshot', fields);
-      if (error instanceof ReceiverBusyError) await office.sleep(PAUSES.firstMs).catch(() => {});
-      else await this.#pause(to, office, isLinkRenewed);
+      const counts = transfer.hasBegunReading && !(error instanceof ReceiverBusyError);
+      if (counts) await this.#pause(to, office, isLinkRenewed);
+      else await office.sleep(PAUSES.firstMs).catch(() => {});
     }
     office.underWay.delete(to);
     this.#report(office, to, succeeded);
@@ -265,14 +275,13 @@ export class OutgoingSnapshots {
   }
 
   /** Resolves when the other member has stored it. */
-  async #transfer(message: Message, office: Office): Promise<void> {
+  async #transfer(message: Message, transfer: Transfer, office: Office): Promise<void> {
     const { scope, holds, node, traffic } = this.#dependencies;
     const { to } = message;
     for (const { to: other, ending } of this.#transfers) {
       if (other === to) ending.abort(new SnapshotRefusedError('a newer snapshot has begun'));
     }
-    const ending = new AbortController();
-    const transfer: Transfer = { to, beganMs: scope.nowMs(), ending, index: undefined };
+    const { ending } = transfer;
     const forget = scope.onClose(() => ending.abort(scope.signal.reason));
     const release = holds.hold(message.snapshot?.metadata.index ?? 0, () => node.matchIndex(to));
     let isStored = false;
@@ -294,6 +303,7 @@ export class OutgoingSnapshots {
     const { signal } = transfer.ending;
     const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
     signal.throwIfAborted();
+    transfer.hasBegunReading = true;
     const database = await kind.open(backend, signal);
     try {
       const snapshot = this.#describe(database, await database.membership(), message);

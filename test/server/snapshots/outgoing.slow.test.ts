@@ -62,6 +62,7 @@ async function createSender(test: TestContext) {
     activeSinceMs: 0 as number | undefined,
     roomBytes: Infinity,
     healedCount: 0,
+    refusesConnections: false,
   };
   const node = { matchIndex: () => member.matchIndex, oldestIndex: 1, isReplicating: () => false };
   /** Members in it never say which format they take, so their snapshots stay unopened. */
@@ -69,6 +70,7 @@ async function createSender(test: TestContext) {
   const asked: bigint[] = [];
   function takesFiles(id: bigint): Promise<boolean> {
     asked.push(id);
+    if (member.refusesConnections) return Promise.reject(new Error('connection refused'));
     return mute.has(id) ? new Promise(() => {}) : Promise.resolve(false);
   }
   const outgoing = new OutgoingSnapshots(
@@ -268,6 +270,18 @@ describe('a snapshot on its way out', () => {
       assert.equal(await pauseMsAfter(new ReceiverBusyError('busy')), 1000);
     }
     assert.equal(await pauseMsAfter(new Error('connection closed')), 1000);
+  });
+
+  it('is tried again after a second while its receiver cannot be asked, which reads nothing', async (test) => {
+    const { clock, member, reports, outgoing } = await createSender(test);
+    member.refusesConnections = true;
+    for (let attempt = 1; attempt <= 4; attempt++) {
+      outgoing.send(snapshotMessage(MEMBER, 10));
+      await turns();
+      clock.advance(1000);
+      await turns();
+      assert.equal(reports.length, attempt);
+    }
   });
 
   it('does not wait for the slots of members that are silent', async (test) => {
