@@ -38,43 +38,48 @@ function positive(flag: string, text: string): number {
   return Number(text);
 }
 
-/** Rejects with what the player has written to standard error. */
-function play(scene: Scene, { program }: Contender, logDirectory?: string): Promise<Outcome> {
+interface Player {
+  /** Resolves when its cluster is ready, or it has failed. */
+  readonly ready: Promise<unknown>;
+  begin(): void;
+  /** The outcome, or else what the player has written to standard error. */
+  readonly result: Promise<Outcome | string>;
+}
+
+function startPlayer(scene: Scene, { program }: Contender, logDirectory?: string): Player {
   if (logDirectory !== undefined) {
     rmSync(logDirectory, { recursive: true, force: true });
     mkdirSync(logDirectory, { recursive: true });
   }
   const job: Job = { scene, program, logDirectory };
   const args = [join(import.meta.dirname, 'player.js'), JSON.stringify(job)];
-  return new Promise((resolve, reject) => {
-    const child = execFile(process.execPath, args, (error, stdout, stderr) => {
-      if (logDirectory !== undefined) writeFileSync(join(logDirectory, 'clients.log'), stderr);
-      if (error === null) resolve(JSON.parse(stdout));
-      else reject(new Error(stderr));
-    });
-    endWithUs(child);
+  const { promise: result, resolve: end } = Promise.withResolvers<Outcome | string>();
+  const child = execFile(process.execPath, args, (error, stdout, stderr) => {
+    if (logDirectory !== undefined) writeFileSync(join(logDirectory, 'clients.log'), stderr);
+    end(error === null ? JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '') : stderr);
   });
+  endWithUs(child);
+  const printed = new Promise((resolve) => child.stdout?.once('data', resolve));
+  return { ready: Promise.race([printed, result]), begin: () => child.stdin?.destroy(), result };
 }
 
 /** Plays a scene on both at the same time, so that they share the machine's noise, and prints it. Resolves to whether it passed. */
 async function compare(scene: Scene, etcd: Contender, logs?: string): Promise<boolean> {
-  const sides = [
-    { name: 'kvorum', contender: kvorumContender() },
-    { name: 'etcd', contender: etcd },
-  ].map(async ({ name, contender }) => {
-    const title = `  ${contender.title.padEnd(12)}`;
-    try {
-      const outcome = await play(scene, contender, logs && join(logs, name));
-      return { outcome, line: `${title} ${describeOutcome(scene, outcome)}` };
-    } catch (error) {
-      return { line: `${title} ${error}` };
-    }
+  const players = [
+    startPlayer(scene, kvorumContender(), logs && join(logs, 'kvorum')),
+    startPlayer(scene, etcd, logs && join(logs, 'etcd')),
+  ];
+  await Promise.all(players.map(({ ready }) => ready));
+  for (const player of players) player.begin();
+  const results = await Promise.all(players.map(({ result }) => result));
+  const lines = results.map((result, position) => {
+    const title = position === 0 ? 'kvorum' : etcd.title;
+    return `  ${title.padEnd(12)} ${typeof result === 'string' ? result : describeOutcome(scene, result)}`;
   });
-  const results = await Promise.all(sides);
-  const [ours, theirs] = results.map(({ outcome }) => outcome);
+  const [ours, theirs] = results.filter((result) => typeof result !== 'string');
   const faults = ours && theirs ? shortfalls(ours, theirs) : ['it was not played to its end'];
   const verdict = faults.length === 0 ? 'not worse' : `FAILED: ${faults.join(', ')}`;
-  console.log([titleOf(scene), ...results.map(({ line }) => line), `  ${verdict}`].join('\n'));
+  console.log([titleOf(scene), ...lines, `  ${verdict}`].join('\n'));
   return faults.length === 0;
 }
 

@@ -1,6 +1,10 @@
-/** Plays one scene on one server in namespaces of its own. Its argument is a {@link Job}, and it prints an {@link Outcome}. */
+/**
+ * Plays one scene on one server in namespaces of its own. Its argument is a {@link Job}. It prints a line when the cluster
+ * is ready, begins the faults when its standard input ends, and prints an {@link Outcome} as its last line.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../../test/cluster/support/cluster.js';
@@ -111,6 +115,8 @@ async function play(cleanup: Cleanup, job: Job): Promise<Outcome> {
   const { members } = trouble;
   const firstTerm = await newestTerm(cluster);
   if (lag !== undefined) await trouble.leaveBehind(lag);
+  console.log('ready');
+  await text(process.stdin);
   const revision = await grantLeases(trouble.member(0), size);
   const links = new CleanupList();
   await trouble.impairLinks(links);

@@ -114,8 +114,8 @@ export async function throttleBetween(
     tc(`qdisc add dev lo parent ${id} bfifo limit ${QUEUE_BYTES}`);
   }
   await filterBetween(cleanup, one, others, 'out', [
-    `meta priority set ${inward}`,
-    `meta skgid ${one.groupId} meta priority set ${outward}`,
+    `meta priority set "${inward}"`,
+    `meta skgid ${one.groupId} meta priority set "${outward}"`,
   ]);
 }
 
