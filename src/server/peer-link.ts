@@ -137,7 +137,7 @@ export class PeerLink {
     });
     this.#followerHold = new FollowerHold(dependencies.holds, driver.node);
     this.#arrivals = new SnapshotArrivals(options, {
-      clock: scope,
+      scope,
       driver,
       incoming: dependencies.incoming,
       traffic: this.receivedSnapshots,

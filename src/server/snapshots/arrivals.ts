@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Scope } from '../../base/scope.js';
 import type { Message, NodeId, SnapshotMetadata } from '../../raft/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { SnapshotRefusedError } from './errors.js';
@@ -9,7 +9,7 @@ import type { SnapshotTraffic } from './traffic.js';
 const CHECKS_PER_ELECTION_TIMEOUT = 4;
 
 export interface SnapshotArrivalsDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly incoming: Pick<IncomingSnapshots, 'save'>;
   readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
   readonly driver: Pick<RaftDriver, 'term' | 'leader' | 'committedIndex' | 'awaitsSnapshot'>;
@@ -22,6 +22,8 @@ interface Arrival {
   readonly reading: AbortController;
   /** A new leader may wait for it, and does not end it by being elected. */
   outlastsTerm: boolean;
+  /** If not, its sender does not know what this member has, and learns it only from Raft's answer. */
+  readonly wasNeeded: boolean;
   state: 'waits for sender' | 'stores' | 'staged';
   sizeBytes: number;
   idleChecks: number;
@@ -34,10 +36,12 @@ interface Arrival {
  * 2. The first change of the leader ends one that is still arriving. Its sender may have lost the leadership for being slow.
  * 3. The next one outlasts further changes, or else a leadership that moves now and then would let none end. This
  *    member names it in its responses, and a leader whose log continues it waits for it (`OutgoingSnapshots`).
- * 4. If a leader sends one all the same, that ends the one before. A leader is never refused for it.
+ * 4. If a later leader sends one all the same, that ends the one before.
+ * 5. A second one of the same term waits. An etcd sends one more for each that fails, also for a failure from an earlier
+ *    term, so ending or refusing either would go on for ever.
  */
 export class SnapshotArrivals {
-  readonly #electionTimeoutMs: number;
+  readonly #checkMs: number;
   readonly #dependencies: SnapshotArrivalsDependencies;
   /** The newest, until it has failed or has been installed. */
   #arrival: Arrival | undefined;
@@ -51,7 +55,7 @@ export class SnapshotArrivals {
     options: { readonly electionTimeoutMs: number },
     dependencies: SnapshotArrivalsDependencies,
   ) {
-    this.#electionTimeoutMs = options.electionTimeoutMs;
+    this.#checkMs = options.electionTimeoutMs / CHECKS_PER_ELECTION_TIMEOUT;
     this.#dependencies = dependencies;
   }
 
@@ -76,8 +80,10 @@ export class SnapshotArrivals {
 
   /** Stages the database of a snapshot. Rejects like {@link IncomingSnapshots.save}, and if it is ended. */
   async save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
-    const { incoming, traffic } = this.#dependencies;
-    const arrival = this.#begin(message);
+    const { scope, incoming, traffic, driver } = this.#dependencies;
+    const { committedIndex } = driver;
+    while (this.#isReceivingIn(message.term)) await scope.sleep(this.#checkMs);
+    const arrival = this.#begin(message, committedIndex);
     const saving = this.#saving.then(() =>
       incoming.save(arrival.position, piecesOf(arrival, database)),
     );
@@ -95,8 +101,15 @@ export class SnapshotArrivals {
     }
   }
 
-  #begin(message: Message): Arrival {
-    const { clock, driver } = this.#dependencies;
+  #isReceivingIn(term: number): boolean {
+    const arrival = this.#arrival;
+    const isCurrent = term >= this.#dependencies.driver.term;
+    return isCurrent && arrival?.message.term === term && arrival.state !== 'staged';
+  }
+
+  /** `committedIndex` is this member's when the snapshot was offered. */
+  #begin(message: Message, committedIndex: number): Arrival {
+    const { scope, driver } = this.#dependencies;
     const { term, snapshot } = message;
     if (snapshot === undefined) throw new Error('a snapshot message without a snapshot');
     if (term < Math.max(driver.term, this.#arrival?.message.term ?? 0)) throw formerLeader();
@@ -108,13 +121,13 @@ export class SnapshotArrivals {
       position: snapshot.metadata,
       reading: new AbortController(),
       outlastsTerm: term > this.#firstTerm,
+      wasNeeded: snapshot.metadata.index > committedIndex,
       state: 'stores',
       sizeBytes: 0,
       idleChecks: 0,
     };
     this.#arrival = arrival;
-    const checkMs = this.#electionTimeoutMs / CHECKS_PER_ELECTION_TIMEOUT;
-    this.#cancelChecks = clock.setInterval(() => this.#check(arrival), checkMs);
+    this.#cancelChecks = scope.setInterval(() => this.#check(arrival), this.#checkMs);
     return arrival;
   }
 
@@ -124,8 +137,10 @@ export class SnapshotArrivals {
     const isAtWork = state === 'stores' || driver.awaitsSnapshot(position.index);
     arrival.idleChecks = isAtWork ? 0 : arrival.idleChecks + 1;
     if (state === 'staged' && this.expectedIndex === 0) this.#forget();
-    const isWanted = arrival.outlastsTerm && position.index > driver.committedIndex;
-    if (message.term < driver.term && !isWanted) arrival.reading.abort(formerLeader());
+    if (message.term < driver.term && !arrival.outlastsTerm) arrival.reading.abort(formerLeader());
+    else if (arrival.wasNeeded && position.index <= driver.committedIndex) {
+      arrival.reading.abort(new SnapshotRefusedError('this member has its entries by now'));
+    }
   }
 
   #forget(): void {
