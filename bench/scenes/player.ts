@@ -112,11 +112,12 @@ async function play(cleanup: Cleanup, job: Job): Promise<Outcome> {
   useEthernetPackets();
   const cluster = await startCluster(cleanup, job);
   const trouble = new Trouble(job.scene, cluster, await cluster.waitForLeader());
-  const { members } = trouble;
-  const firstTerm = await newestTerm(cluster);
   if (lag !== undefined) await trouble.leaveBehind(lag);
   console.log('ready');
   await text(process.stdin);
+  await trouble.renumber();
+  const { members } = trouble;
+  const firstTerm = await newestTerm(cluster);
   const revision = await grantLeases(trouble.member(0), size);
   const links = new CleanupList();
   await trouble.impairLinks(links);
@@ -133,6 +134,8 @@ async function play(cleanup: Cleanup, job: Job): Promise<Outcome> {
   const [seen] = await Promise.all([Promise.all(members.map(look)), links.run()]);
   const newest = Math.max(revision, ...seen.map((each) => each.revision));
   const recoveryMs = await catchUpMs(members, newest, RECOVERY_MS);
+  for (const member of members)
+    assert.ok(member.isServing, `${member.name} has ended:\n${member.output}`);
   const lostLeases = await countLostLeases(cluster);
   await Promise.all(clients.map((client) => client.stop()));
 

@@ -5,9 +5,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import type { Cluster } from '../../test/cluster/support/cluster.js';
 import type { ClusterMember } from '../../test/cluster/support/cluster-member.js';
-import type { Cleanup } from '../../test/support/cleanup.js';
+import { type Cleanup, CleanupList } from '../../test/support/cleanup.js';
 import { linkEndOf } from '../sick-cluster.js';
-import { loseBetween, refuseBetween, throttleBetween } from '../surroundings/network.js';
+import {
+  dropBetween,
+  type LinkEnd,
+  loseBetween,
+  refuseBetween,
+  throttleBetween,
+} from '../surroundings/network.js';
 import type { Fault, Lag, Scene } from './draw.js';
 
 const KEPT_ENTRIES = 200;
@@ -19,14 +25,16 @@ export const SHORT_LOG_FLAGS = [
 const LAG_KILOBITS_PER_SECOND = 2000;
 /** Large values take about the same space in both stores. */
 const FILL_VALUE_BYTES = 60_000;
-/** By then a paused member's streams have timed out, so no entries wait for it in its sockets. */
+/** By then the streams of a member that is cut off have timed out, so no entries wait for it in sockets. */
 const STREAMS_CLOSED_MS = 7000;
 const MOVE_DEADLINE = { timeoutMs: 5000 };
 
 export class Trouble {
   readonly #scene: Scene;
   readonly #cluster: Cluster;
-  readonly #members: readonly ClusterMember[];
+  #members: readonly ClusterMember[];
+  /** Reconnects the member that lags. */
+  readonly #cut = new CleanupList();
 
   /** `leader` becomes the scene's member 0. */
   constructor(scene: Scene, cluster: Cluster, leader: ClusterMember) {
@@ -44,10 +52,14 @@ export class Trouble {
     return this.#members[position] ?? assert.fail(`there is no member ${position}`);
   }
 
-  /** Pauses the member that will lag, fills the store, and lets the others truncate their logs. */
+  /**
+   * Cuts off the member that will lag, fills the store, and lets the others truncate their logs. A pause instead would
+   * leave it as many stale connections to accept as this has taken time.
+   */
   async leaveBehind({ member, snapshotSeconds }: Lag): Promise<void> {
     const { client } = this.member(0);
-    this.member(member).pause();
+    const others = this.#othersThan(member).map((other) => this.#endOf(other));
+    await dropBetween(this.#cut, this.#endOf(member), others);
     await delay(STREAMS_CLOSED_MS);
     const sizeBytes = (snapshotSeconds * LAG_KILOBITS_PER_SECOND * 1000) / 8;
     for (let count = 0; count < sizeBytes / FILL_VALUE_BYTES; count++) {
@@ -59,32 +71,48 @@ export class Trouble {
     }
   }
 
-  /** Impairs the links until `cleanup` ends. */
+  /** Makes the present leader member 0, in case the leadership has moved while the cluster was prepared. */
+  async renumber(): Promise<void> {
+    const { lag } = this.#scene;
+    const former = this.member(0);
+    const connected = this.#members.filter((_, position) => position !== lag?.member);
+    const leader = await this.#cluster.waitForLeader(connected);
+    this.#members = this.#members.with(this.#members.indexOf(leader), former).with(0, leader);
+  }
+
+  /** Impairs the links until `cleanup` ends, and reconnects the member that lags. */
   async impairLinks(cleanup: Cleanup): Promise<void> {
     const { faults, lag } = this.#scene;
     for (const fault of faults) await this.#impair(cleanup, fault);
     if (lag === undefined) return;
     const { member } = lag;
-    const peers = [...this.#members.keys()].filter((other) => other !== member);
+    const peers = this.#othersThan(member);
     const kilobitsPerSecond = LAG_KILOBITS_PER_SECOND;
     await this.#impair(cleanup, { kind: 'slow', member, peers, kilobitsPerSecond });
+    await this.#cut.run();
   }
 
   /** Lets members stutter and moves the leadership, for the scene's duration. All members run afterwards. */
   async run(): Promise<void> {
     const { faults, lag, durationMs } = this.#scene;
-    if (lag !== undefined) this.member(lag.member).resume();
     const movesAtMs = lag?.movesAtMs.filter((atMs) => atMs < durationMs) ?? [];
     for (const atMs of movesAtMs) setTimeout(() => void this.#moveLeader(), atMs);
     const stutters = faults.filter((fault) => fault.kind === 'stutter');
     await Promise.all([delay(durationMs), ...stutters.map((fault) => this.#stutter(fault))]);
   }
 
+  #othersThan(member: number): number[] {
+    return [...this.#members.keys()].filter((other) => other !== member);
+  }
+
+  #endOf(position: number): LinkEnd {
+    return linkEndOf({ cluster: this.#cluster }, this.member(position));
+  }
+
   async #impair(cleanup: Cleanup, fault: Fault): Promise<void> {
     if (fault.kind === 'stutter') return;
-    const endOf = (position: number) =>
-      linkEndOf({ cluster: this.#cluster }, this.member(position));
-    const [one, others] = [endOf(fault.member), fault.peers.map(endOf)];
+    const one = this.#endOf(fault.member);
+    const others = fault.peers.map((peer) => this.#endOf(peer));
     if (fault.kind === 'loss') await loseBetween(cleanup, one, others, fault.percent);
     else if (fault.kind === 'refusal') await refuseBetween(cleanup, one, others);
     else await throttleBetween(cleanup, one, others, fault.kilobitsPerSecond);
