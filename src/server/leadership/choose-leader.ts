@@ -17,6 +17,7 @@ export interface Situation {
   readonly members: readonly MemberHealth[];
   readonly leaderId: bigint;
   readonly quorumSize: number;
+  readonly committedIndex: number;
   /** A witness lets the other of two voters go on alone. */
   readonly hasStandIn: boolean;
   readonly electionTimeoutMs: number;
@@ -83,13 +84,14 @@ class Prospects {
 
   /**
    * Whether `member` can win an election: a quorum that includes it must be able to sync its votes. In a forced
-   * transfer, voters with a longer log refuse their vote.
+   * transfer, voters with a longer log refuse their vote, and so does a quorum if it lacks a committed entry.
    */
   isElectable(member: MemberHealth, isForced: boolean): boolean {
-    const { intake } = member;
-    const catchesUp = intake === Intake.LAGGING && this.#situation.mustGo;
+    const [{ intake }, { mustGo, committedIndex }] = [member, this.#situation];
+    const catchesUp = intake === Intake.LAGGING && mustGo;
     if (!this.mayTry(member) || member.diskHangs) return false;
     if (intake !== Intake.CURRENT && !isForced && !catchesUp) return false;
+    if (isForced && member.isReported && member.logIndex < committedIndex) return false;
     const votes = (voter: MemberHealth): boolean =>
       this.#syncs(voter, member) && !(isForced && compare(logOf(voter), logOf(member)) > 0);
     return votes(member) && this.#hasQuorum(member, votes);

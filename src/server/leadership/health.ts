@@ -18,7 +18,7 @@ import type { Lapses } from './lapses.js';
 import type { MemberTests } from './member-tests.js';
 
 /** A member that has lost the leadership claims no priority for this long: it may be faulty, or an operator wants it so. */
-const PRIORITY_REST_MS = 60_000;
+const WAIVED_MS = 60_000;
 
 export interface HealthOptions {
   readonly memberId: NodeId;
@@ -62,11 +62,11 @@ export class Health {
   /** For how many more ticks the leader is new: it may not have heard all members, or have sent its first report. */
   #newLeaderTicks = Infinity;
   #encodedReport: Uint8Array = Buffer.alloc(0);
-  /** The last report of each sender in this term. */
-  readonly #received = new Map<NodeId, { bytes: Buffer; report: HealthReport | undefined }>();
+  /** The last report of each sender. */
+  readonly #received = new Map<NodeId, Buffer>();
   /** The end of the log when the cluster came to rest, and the ticks until the next report. */
   #rest = { index: 0, ticks: 0 };
-  #ledMs = -Infinity;
+  #waivedUntilMs = 0;
 
   constructor(options: HealthOptions, dependencies: HealthDependencies) {
     this.#options = options;
@@ -119,7 +119,7 @@ export class Health {
     const { hasLeader } = this;
     this.#noteTerm();
     if (hasLeader) this.#newLeaderTicks--;
-    const isQuiet = this.#followers.tick() && hasLeader && !tests.areRunning && !disk.isBusy;
+    const isQuiet = this.#followers.tick() && hasLeader && tests.areIdle && !disk.isBusy;
     const isSame = node.lastIndex === this.#rest.index && node.knownCommitIndex === node.lastIndex;
     if (--this.#rest.ticks > 0 && isQuiet && isSame) return false;
 
@@ -127,8 +127,7 @@ export class Health {
     intake.tick(hasLeader, leader);
     tests.tick(cluster.members().filter(({ id }) => this.#needsTest(id)));
     if (node.isLeader) this.#lead();
-    // A member that gave way to a higher priority has not failed, so `PRIORITY_REST_MS` does not apply.
-    else if ((leader?.priority ?? 0) > this.#options.priority) this.#ledMs = -Infinity;
+    this.#notePriority(leader);
     if (hasLeader && this.report) lapses.note(this.report.members, node.leader, this.#term);
     const index = node.lastIndex;
     const members = [this.#own(), ...(this.report?.members ?? [])];
@@ -163,27 +162,27 @@ export class Health {
   #read(message: Message): HealthReport | undefined {
     const bytes = reportOf(message);
     if (bytes === undefined) return undefined;
-    const last = this.#received.get(message.from);
-    if (last?.bytes.equals(bytes)) return last.report;
-    const report = decodeReport(bytes);
-    this.#received.set(message.from, { bytes: Buffer.from(bytes), report });
-    this.#rest.ticks = 0;
-    return report;
+    if (!this.#received.get(message.from)?.equals(bytes)) this.#rest.ticks = 0;
+    this.#received.set(message.from, Buffer.from(bytes));
+    try {
+      return HealthReport.decode(bytes);
+    } catch (error) {
+      if (error instanceof WireError) return undefined;
+      throw error;
+    }
   }
 
   #noteTerm(term = this.#dependencies.driver.node.term): void {
     if (term <= this.#term) return;
     const { tests, lapses } = this.#dependencies;
     // The leadership has probably moved for those that the leader has missed, and this member reaches.
-    for (const id of tests.results.reached)
-      if (this.#told(id)?.intake === Intake.NONE) lapses.movedFor(id);
+    for (const id of tests.results.reached) if (this.#isMissed(id)) lapses.movedFor(id);
     tests.end();
     this.#term = term;
     this.#newLeaderTicks = this.#options.electionTicks / 2 + 1;
     this.report = undefined;
     this.#followers.clear();
     this.#rest.ticks = 0;
-    this.#received.clear();
     this.#due.clear();
   }
 
@@ -191,17 +190,34 @@ export class Health {
   #needsTest(id: NodeId): boolean {
     const { driver, tests } = this.#dependencies;
     const isConnected = this.#isConnected(id);
-    if (this.#newLeaderTicks > 0 && !tests.areAsked) return false;
+    if (!tests.areAsked && (this.#newLeaderTicks > 0 || !this.hasLeader)) return false;
     if (driver.node.isLeader)
       return this.#followers.isMissed(id) && (isConnected || tests.areAsked);
     // Entries show whether the leader's link works, but not whether the leader can be dialed.
     if (id === driver.node.leader) return tests.areAsked && !isConnected;
-    return isConnected && (tests.areAsked || this.of(id)?.intake === Intake.NONE);
+    return isConnected && (tests.areAsked || this.#isMissed(id) || this.#waivesPriority);
+  }
+
+  /** A member that gave way to a higher priority has not failed. Any other waits until its links have worked throughout. */
+  #notePriority(leader: MemberHealth | undefined): void {
+    const { driver, scope, tests } = this.#dependencies;
+    const { memberId, priority } = this.#options;
+    const isLost = ({ id }: MemberHealth): boolean =>
+      id === memberId
+        ? this.#isMissed(id)
+        : id !== leader?.id && !this.#isMissed(id) && tests.isOverdue(id);
+    if (driver.node.isLeader || (this.#waivesPriority && this.report?.members.some(isLost)))
+      this.#waivedUntilMs = scope.nowMs() + WAIVED_MS;
+    if (priority === 0 || (leader?.priority ?? 0) > priority) this.#waivedUntilMs = 0;
+  }
+
+  get #waivesPriority(): boolean {
+    const { driver, scope } = this.#dependencies;
+    return !driver.node.isLeader && scope.nowMs() < this.#waivedUntilMs;
   }
 
   #lead(): void {
-    const { cluster, driver, tests, scope } = this.#dependencies;
-    this.#ledMs = scope.nowMs();
+    const { cluster, driver, tests } = this.#dependencies;
     const others = cluster.members().filter(({ id }) => id !== this.#options.memberId);
     const members = [this.#own(), ...this.#followers.judge(others)];
     // A member that nobody is connected with has stopped.
@@ -218,12 +234,9 @@ export class Health {
   }
 
   #own(): MemberHealth {
-    const { cluster, driver, disk, space, service, scope, intake, tests } = this.#dependencies;
-    const { memberId, priority } = this.#options;
-    const { node } = driver;
-    const rests = !node.isLeader && scope.nowMs() < this.#ledMs + PRIORITY_REST_MS;
+    const { cluster, driver, disk, space, service, intake, tests } = this.#dependencies;
     return {
-      id: memberId,
+      id: this.#options.memberId,
       isLearner: false,
       isLinkBroken: false,
       isHeard: true,
@@ -231,10 +244,10 @@ export class Health {
       mayLead: driver.mayCampaign && service.cause === undefined,
       intake: intake.isStarved ? Intake.NONE : Intake.CURRENT,
       room: ROOMS[space.roomState],
-      priority: rests ? 0 : priority,
+      priority: this.#waivesPriority ? 0 : this.#options.priority,
       isBehind: intake.isBehind,
       logTerm: driver.lastTerm,
-      logIndex: node.lastIndex,
+      logIndex: driver.node.lastIndex,
       storedIndex: intake.storedIndex,
       outOfServiceCause: service.cause ?? '',
       connected: cluster.members().flatMap(({ id }) => (this.#isConnected(id) ? id : [])),
@@ -246,6 +259,10 @@ export class Health {
 
   #told(id: NodeId): MemberHealth | undefined {
     return this.report?.members.find((member) => member.id === id);
+  }
+
+  #isMissed(id: NodeId): boolean {
+    return this.#told(id)?.intake === Intake.NONE;
   }
 
   #isConnected(id: NodeId): boolean {
@@ -260,12 +277,3 @@ const isAtRest = (member: MemberHealth, index: number): boolean =>
   member.storedIndex === index &&
   (member.wal !== WalSpeed.QUICK || !member.isReported) &&
   !(member.isBehind || member.diskHangs || member.outOfServiceCause);
-
-function decodeReport(bytes: Uint8Array): HealthReport | undefined {
-  try {
-    return HealthReport.decode(bytes);
-  } catch (error) {
-    if (error instanceof WireError) return undefined;
-    throw error;
-  }
-}

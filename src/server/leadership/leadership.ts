@@ -33,7 +33,10 @@ export interface LeadershipDependencies {
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'member' | 'votingMembers' | 'quorumSize'>;
   readonly driver: Pick<RaftDriver, 'transferLeader'>;
-  readonly node: Pick<RaftView, 'isLeader' | 'leader' | 'leadsAlone' | 'hasStandIn'>;
+  readonly node: Pick<
+    RaftView,
+    'isLeader' | 'leader' | 'leadsAlone' | 'hasStandIn' | 'committedIndex'
+  >;
   readonly health: Pick<Health, 'members' | 'lacksReports'>;
   readonly tests: Pick<MemberTests, 'ask'>;
   readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs' | 'movedFor'>;
@@ -186,6 +189,7 @@ export class Leadership {
       members: health.members(),
       leaderId: node.leader,
       quorumSize: cluster.quorumSize(),
+      committedIndex: node.committedIndex,
       hasStandIn: node.hasStandIn,
       electionTimeoutMs: this.#electionTimeoutMs,
       mustGo: false,

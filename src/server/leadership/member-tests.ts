@@ -48,8 +48,8 @@ export class MemberTests {
     return this.#askedTicks > 0;
   }
 
-  get areRunning(): boolean {
-    return this.#walTicks > 0;
+  get areIdle(): boolean {
+    return this.#walTicks <= 0 && this.#links.size === 0;
   }
 
   get results(): { reached: bigint[]; storing: bigint[] } {
@@ -61,6 +61,12 @@ export class MemberTests {
 
   hasFailed(id: bigint): boolean {
     return this.#links.get(id)?.hasFailed === true;
+  }
+
+  /** Whether the link has not been proven for an election timeout. */
+  isOverdue(id: bigint): boolean {
+    const { passedUntilMs } = this.#links.get(id) ?? UNTESTED;
+    return this.#dependencies.scope.nowMs() > passedUntilMs + this.#electionTimeoutMs;
   }
 
   /** Tests the WAL and all links for one election timeout. A leader's reports ask the others to do so too. */
@@ -106,7 +112,7 @@ export class MemberTests {
   #testWal(): void {
     const { node, disk, space } = this.#dependencies;
     const mayHaveRecovered = disk.health.wal === WalSpeed.TOO_SLOW && node.leader !== NO_NODE;
-    if ((this.areRunning || mayHaveRecovered) && space.roomState !== 'full') disk.testWal();
+    if ((this.#walTicks > 0 || mayHaveRecovered) && space.roomState !== 'full') disk.testWal();
   }
 
   async #testLink(link: typeof UNTESTED, peerUrls: readonly string[]): Promise<void> {

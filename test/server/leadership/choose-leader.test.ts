@@ -16,6 +16,7 @@ const situationOf = (members: MemberHealth[], given: Partial<Situation>): Situat
   members,
   leaderId: 1n,
   quorumSize: (members.filter(({ isLearner }) => !isLearner).length >> 1) + 1,
+  committedIndex: 5,
   hasStandIn: false,
   electionTimeoutMs: 1000,
   mustGo: false,
@@ -138,6 +139,12 @@ describe('a link that passes nothing', () => {
     assert.equal(choose([{}, STARVED, { ...STARVED, logIndex: 6 }]), '3: commits nothing, forced');
     assert.equal(choose([{}, STARVED, { ...STARVED, ...HANGS }]), 'stays');
     assert.equal(choose([{}, STARVED]), 'stays');
+  });
+
+  it('makes no member the leader that lacks committed entries', () => {
+    const receiving = { intake: Intake.LAGGING, reached: [3n] };
+    assert.equal(choose([{}, receiving, UNHEARD]), '2: commits nothing, forced');
+    assert.equal(choose([{}, { ...receiving, logIndex: 4 }, UNHEARD]), 'stays');
   });
 
   it('ends a leader that the others cannot dial', () => {

@@ -33,6 +33,7 @@ function createLeadership(
     },
     leadsAlone: false,
     hasStandIn: false,
+    committedIndex: 10,
     transferees: [] as bigint[],
     testCount: 0,
   };
