@@ -77,7 +77,7 @@ export interface MessageGuard {
 export interface PeerHealth {
   sending(message: Message): Message;
   received(message: Message): void;
-  healedCount(id: NodeId): number;
+  of(id: NodeId): { readonly isLinkBroken: boolean } | undefined;
 }
 
 export interface CallListener {
@@ -151,7 +151,7 @@ export class PeerLink {
       holds: dependencies.holds,
       formats: dependencies.formats,
       roomOf: dependencies.roomOf,
-      healedCount: (id) => this.#health?.healedCount(id) ?? 0,
+      isLinkBroken: (id) => this.#health?.of(id)?.isLinkBroken === true,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
         if (this.#takesPart) driver.reportSnapshot(id, succeeded);

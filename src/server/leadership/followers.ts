@@ -32,8 +32,6 @@ class Follower {
   match = 0;
   partialBytes: number | undefined;
   readonly acknowledgement = new Wait();
-  isLinkBroken = false;
-  healedCount = 0;
 }
 
 /** What a leader knows of the other members in one term. An acknowledgement outranks every report and test. */
@@ -65,10 +63,6 @@ export class Followers {
 
   isMissed(id: NodeId): boolean {
     return (this.#followers.get(id)?.missedTicks ?? 0) > 0;
-  }
-
-  healedCount(id: NodeId): number {
-    return this.#followers.get(id)?.healedCount ?? 0;
   }
 
   clear(): void {
@@ -111,8 +105,6 @@ export class Followers {
     const isDown = tests.hasFailed(id) || peers.activeSinceMs(id) === undefined;
     const isSuspect = follower.missedTicks > 0 && isDown;
     const isLinkBroken = isSuspect && follower.missedTicks > this.#electionTicks;
-    if (follower.isLinkBroken && !isLinkBroken) follower.healedCount++;
-    follower.isLinkBroken = isLinkBroken;
     if (!isHeard) return { ...this.assume(member, false), isLinkBroken };
 
     // An etcd does not say whether it waits for its link or for its disk. While large messages pass, it is the disk.

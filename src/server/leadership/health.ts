@@ -107,11 +107,6 @@ export class Health {
     return this.hasLeader ? this.#told(id) : undefined;
   }
 
-  /** How often the link to a follower has been broken in this term, and has worked again. */
-  healedCount(id: NodeId): number {
-    return this.#followers.healedCount(id);
-  }
-
   /** Returns false if the cluster is at rest, so that there is nothing new to judge. */
   tick(): boolean {
     const { cluster, driver, intake, tests, lapses, disk } = this.#dependencies;
@@ -227,7 +222,6 @@ export class Health {
     const quorumSize = driver.node.leadsAlone ? 1 : cluster.quorumSize();
     this.report = { members, quorumSize, asksForTests: tests.areAsked };
     this.#due = new Set(others.map(({ id }) => id));
-    if (others.length === 0) return;
     // Leave out the lists of peers, so that a heartbeat with seven members still fits into the smallest packet.
     const brief = members.map((member) => ({ ...member, ...NO_LISTS }));
     this.#encodedReport = HealthReport.encode({ ...this.report, members: brief });

@@ -85,12 +85,10 @@ export class Leadership {
     const [choice] = this.#choose({ isTested: true });
     if (choice === undefined) return;
     const heldMs = (this.#heldTicks.get(keyOf(choice)) ?? 0) * this.#options.tickMs;
-    const patiences = [
-      this.#electionTimeoutMs,
-      ...choice.forIds.map((id) => lapses.patienceMs(id)),
-    ];
+    const mustWait = (id: bigint): boolean => heldMs <= lapses.patienceMs(id);
+    const hasHeld = heldMs > this.#electionTimeoutMs && !choice.forIds.some(mustWait);
     const isOwnTrouble = choice.reason === 'disk' || choice.reason === 'space';
-    if (isOwnTrouble || heldMs > Math.max(...patiences)) void this.#handOver(choice);
+    if (isOwnTrouble || hasHeld) void this.#handOver(choice);
   }
 
   /**
@@ -102,7 +100,7 @@ export class Leadership {
     if (!node.isLeader) throw new EtcdError('NotLeader');
     const member = cluster.member(transferee);
     if (member === undefined || member.isLearner) throw new EtcdError('BadLeaderTransferee');
-    await this.#transfer({ id: transferee, isForced: false }, this.#options.timeoutMs);
+    await this.#transfer(transferee, this.#options.timeoutMs);
   }
 
   /** If this member is the leader, another one takes over. Never fails, and takes little more than three election timeouts. */
@@ -129,7 +127,7 @@ export class Leadership {
       const choice = await this.#successorOf(id);
       if (node.leader !== id) return;
       if (choice === undefined) throw new EtcdError('Unhealthy');
-      await this.#transfer(choice, 2 * this.#electionTimeoutMs);
+      await this.#transfer(choice.id, 2 * this.#electionTimeoutMs, choice.isForced);
     } catch (error) {
       logger.warn('leadership transfer failed', {
         'local-member-id': formatId(this.#options.memberId),
@@ -166,10 +164,8 @@ export class Leadership {
     const [choice] = mayClaim() ? this.#choose({}) : [];
     if (choice?.id !== this.#options.memberId) return;
     const others = cluster.votingMembers().filter(({ id }) => id !== choice.id);
-    const tests = await Promise.allSettled(
-      others.map(({ peerUrls }) => queries.testLink(peerUrls)),
-    );
-    if (tests.some(({ status }) => status === 'rejected') || !mayClaim()) return;
+    const tests = Promise.all(others.map(({ peerUrls }) => queries.testLink(peerUrls)));
+    if (!(await tests.catch(() => false)) || !mayClaim()) return;
     const before = this.#recent;
     await this.#handOver(choice);
     // A successful claim starts no pause, so that this member can hand the leadership over again at once.
@@ -214,16 +210,14 @@ export class Leadership {
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
-    await this.#transfer(choice, 2 * this.#electionTimeoutMs).catch((error: unknown) => {
+    const transfer = this.#transfer(choice.id, 2 * this.#electionTimeoutMs, choice.isForced);
+    await transfer.catch((error: unknown) => {
       if (!scope.isClosed)
         logger.warn('leadership transfer failed', { ...fields, error: errorText(error) });
     });
   }
 
-  async #transfer(
-    { id, isForced }: Pick<Choice, 'id' | 'isForced'>,
-    timeoutMs: number,
-  ): Promise<void> {
+  async #transfer(id: bigint, timeoutMs: number, isForced = false): Promise<void> {
     const { scope, driver, node, logger } = this.#dependencies;
     const { memberId, tickMs } = this.#options;
     const fields = { 'local-member-id': formatId(memberId), 'transferee-member-id': formatId(id) };

@@ -39,8 +39,7 @@ export interface OutgoingSnapshotDependencies {
   readonly backend: Backend;
   readonly holds: LogHolds;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
-  /** See `Health.healedCount`. */
-  readonly healedCount: (id: NodeId) => number;
+  readonly isLinkBroken: (id: NodeId) => boolean;
   readonly logger: Logger;
   readonly node: Pick<RaftView, 'matchIndex' | 'oldestIndex' | 'isReplicating'>;
   readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
@@ -234,9 +233,14 @@ export class OutgoingSnapshots {
    * before an attempt, because either may happen while a doomed attempt still runs.
    */
   #watchLink(id: NodeId): () => boolean {
-    const { transport, healedCount } = this.#dependencies;
-    const [sinceMs, count] = [transport.activeSinceMs(id), healedCount(id)];
-    return () => (transport.activeSinceMs(id) ?? sinceMs) !== sinceMs || healedCount(id) !== count;
+    const { transport, isLinkBroken } = this.#dependencies;
+    const sinceMs = transport.activeSinceMs(id);
+    let wasBroken = isLinkBroken(id);
+    return () => {
+      wasBroken ||= isLinkBroken(id);
+      const hasHealed = wasBroken && !isLinkBroken(id);
+      return hasHealed || (transport.activeSinceMs(id) ?? sinceMs) !== sinceMs;
+    };
   }
 
   #fits(id: NodeId): boolean {

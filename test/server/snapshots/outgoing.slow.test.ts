@@ -61,7 +61,7 @@ async function createSender(test: TestContext) {
     matchIndex: 5,
     activeSinceMs: 0 as number | undefined,
     roomBytes: Infinity,
-    healedCount: 0,
+    isLinkBroken: false,
     refusesConnections: false,
   };
   const node = { matchIndex: () => member.matchIndex, oldestIndex: 1, isReplicating: () => false };
@@ -81,7 +81,7 @@ async function createSender(test: TestContext) {
       scope: clock.scope,
       holds,
       formats: { takesFiles },
-      healedCount: () => member.healedCount,
+      isLinkBroken: () => member.isLinkBroken,
       node,
       logger: silentLogger,
       transport: {
@@ -260,8 +260,9 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseSeconds(), 64, 'each connection ends only one pause');
     assert.equal(await pauseSeconds({ roomBytes: 0 }, { activeSinceMs: 3 }), 120);
     assert.equal(await pauseSeconds({}, { roomBytes: Infinity }), 4);
-    assert.equal(await pauseSeconds({}, { healedCount: 1 }), 4);
-    assert.equal(await pauseSeconds({ healedCount: 2 }), 1);
+    assert.equal(await pauseSeconds({ isLinkBroken: true }, { isLinkBroken: false }), 4);
+    member.isLinkBroken = true;
+    assert.equal(await pauseSeconds({ isLinkBroken: false }), 1);
   });
 
   it('is tried again after a second while its receiver is busy, which is no failure', async (test) => {
