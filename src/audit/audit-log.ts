@@ -100,6 +100,7 @@ export class AuditLog {
             note(null, message);
             return call.write(message);
           },
+          setPaused: (isPaused) => call.setPaused(isPaused),
           end(error) {
             if (error !== null) note(error, NO_BYTES);
             call.end(error);

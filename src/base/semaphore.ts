@@ -19,6 +19,11 @@ export class Semaphore {
     this.#maxWaiting = maxWaiting;
   }
 
+  /** Negative while urgent work runs beyond the limit. */
+  get freeCount(): number {
+    return this.#free;
+  }
+
   get waitingCount(): number {
     return this.#waiting.size;
   }

@@ -1,2 +1,2 @@
+export { Caller } from './caller.js';
 export { type Lease, Lessor } from './lessor.js';
-export type { Caller } from './revocation-waits.js';

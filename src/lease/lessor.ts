@@ -90,7 +90,7 @@ export class Lessor {
     ttlSeconds: new Histogram(exponentialBounds(1, 2, 24)),
   };
   /** Who waits until an expired lease is revoked. */
-  readonly revocationWaits: RevocationWaits;
+  readonly revocationWaits = new RevocationWaits();
   #leases = new Map<bigint, Lease>();
   readonly #queue = new ExpiryQueue<Lease>();
   /** Leases with a checkpoint that was proposed after the last {@link clearCheckpoint}. */
@@ -107,7 +107,6 @@ export class Lessor {
     this.#options = options;
     this.#clock = dependencies.clock;
     this.#records = dependencies.records;
-    this.revocationWaits = new RevocationWaits(dependencies.clock);
   }
 
   /** Sets the observer. */

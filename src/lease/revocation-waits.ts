@@ -1,73 +1,53 @@
-import { BusyInterval } from '../base/busy-interval.js';
-import type { Clock } from '../base/clock.js';
-import { knob } from '../base/knob.js';
-
-/** How often to check whether somebody has given up waiting. */
-const GONE_CHECK_MS = knob('revocation-waits.GONE_CHECK_MS', 1000, [20, 100]);
-
-/** Tells a waiting request that its caller has given up. */
-export interface Caller {
-  readonly isGone: boolean;
-}
-
-interface Wait {
-  readonly caller: Caller;
-  readonly wake: () => void;
-}
+import type { Caller } from './caller.js';
 
 /**
- * Renewals of expired leases, which wait for the revocation. After an outage there may be tens of thousands, so
+ * Renewals of expired leases, which wait for the revocation. After an outage there may be thousands, so
  * they are woken instead of checking again and again. Their number is limited by the streams they come from.
  */
 export class RevocationWaits {
-  readonly #waits = new Map<bigint, Wait[]>();
-  readonly #goneChecks: BusyInterval;
+  readonly #listeners = new Map<bigint, Set<() => void>>();
   #isStopped = false;
-
-  constructor(clock: Clock) {
-    this.#goneChecks = new BusyInterval(clock, GONE_CHECK_MS.value, () => {
-      this.#wakeGone();
-      return this.#waits.size > 0;
-    });
-  }
 
   /**
    * Resolves when the lease may have been revoked, when the leader changes and when the caller is gone: check again
    * what is the case.
    */
-  wait(id: bigint, caller: Caller): Promise<void> {
-    if (this.#isStopped) return Promise.resolve();
-    return new Promise((wake) => {
-      const waits = this.#waits.get(id);
-      if (waits === undefined) this.#waits.set(id, [{ caller, wake }]);
-      else waits.push({ caller, wake });
-      this.#goneChecks.wake();
-    });
+  async wait(id: bigint, caller: Caller): Promise<void> {
+    if (this.#isStopped) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancels = [this.listen(id, resolve), caller.onGone(resolve)];
+    await promise;
+    for (const cancel of cancels) cancel();
+  }
+
+  /**
+   * Calls `listener` once, in the middle of the step that may have revoked the lease. The returned function cancels
+   * that.
+   */
+  listen(id: bigint, listener: () => void): () => void {
+    const listeners = this.#listeners.getOrInsertComputed(id, () => new Set());
+    listeners.add(listener);
+    return () => {
+      listeners.delete(listener);
+      if (listeners.size === 0 && this.#listeners.get(id) === listeners) this.#listeners.delete(id);
+    };
   }
 
   /** Wakes those who wait for this lease. */
   wake(id: bigint): void {
-    const waits = this.#waits.get(id);
-    if (waits === undefined) return;
-    this.#waits.delete(id);
-    for (const { wake } of waits) wake();
+    const listeners = this.#listeners.get(id);
+    if (listeners === undefined) return;
+    this.#listeners.delete(id);
+    for (const listener of listeners) listener();
   }
 
   wakeAll(): void {
-    for (const id of this.#waits.keys()) this.wake(id);
+    for (const id of this.#listeners.keys()) this.wake(id);
   }
 
   /** Ends all waits, also later ones. */
   stop(): void {
     this.#isStopped = true;
-    this.#goneChecks.stop();
     this.wakeAll();
-  }
-
-  /** Others who wait for the same lease are woken, too, and wait again. */
-  #wakeGone(): void {
-    for (const [id, waits] of this.#waits) {
-      if (waits.some(({ caller }) => caller.isGone)) this.wake(id);
-    }
   }
 }

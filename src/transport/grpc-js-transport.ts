@@ -209,7 +209,8 @@ interface OpenStream {
 type Paused = Pick<ServerDuplexStream<Buffer, Buffer>, 'pause' | 'resume'>;
 
 /**
- * The common part of both types of streams. `input` is paused while the client does not read the responses.
+ * The common part of both types of streams. `input` is paused while the client does not read the responses, and
+ * while the handler asks for that.
  */
 function openStream(
   method: StreamMethod,
@@ -220,6 +221,11 @@ function openStream(
   let isOver = false;
   let opened: StreamReceiver | undefined;
   let patience: NodeJS.Timeout | undefined;
+  let isPaused = false;
+  const updateInput = (): void => {
+    if (isPaused || call.writableNeedDrain) input?.pause();
+    else input?.resume();
+  };
   const over = (): void => {
     if (isOver) return;
     isOver = true;
@@ -248,7 +254,7 @@ function openStream(
     clearTimeout(patience);
     patience = undefined;
     notify((receiver) => receiver.drained());
-    if (!call.writableNeedDrain) input?.resume();
+    updateInput();
   });
   const write = (message: Message): boolean => {
     if (isOver || call.write(bytesOf(message))) return true;
@@ -260,6 +266,10 @@ function openStream(
     opened = method.open({
       ...contextOf(call),
       write,
+      setPaused(isWanted) {
+        isPaused = isWanted;
+        updateInput();
+      },
       end,
     });
     // The handler may already have ended the call while opening it.

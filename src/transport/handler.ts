@@ -153,6 +153,11 @@ export interface StreamCall extends CallContext {
    * too long, the stream is ended.
    */
   write(message: Message): boolean;
+  /**
+   * Stops or resumes the client's messages, so that flow control slows down a client that sends more than the handler
+   * can take. The JSON gateway still passes on the rest of what it has just read.
+   */
+  setPaused(isPaused: boolean): void;
   /** Ends the stream with an error, or with OK for null. Write nothing afterwards. */
   end(error: RpcError | null): void;
 }

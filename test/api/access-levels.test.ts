@@ -118,7 +118,7 @@ function answer(
   };
   for (const method of enforceAccessLevels(methods, member)) {
     if (method.kind === 'unary') method.handle(Buffer.alloc(0), context, { respond: end });
-    else method.open({ ...context, write: () => true, end });
+    else method.open({ ...context, write: () => true, setPaused() {}, end });
   }
   assert.equal(answers[0], answers[1]);
   return answers[0] ?? 'no answer';
@@ -178,6 +178,7 @@ it('a stream may bring thousands of small messages before its caller is known, b
     const stream = method.open({
       metadata: () => 'jim',
       write: () => true,
+      setPaused() {},
       end: (error) => refusals.push(error),
     });
     for (let sent = 0; sent < count; sent++) stream.message(Buffer.alloc(50));

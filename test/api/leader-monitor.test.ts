@@ -50,6 +50,7 @@ function createMember() {
         outcome.written++;
         return true;
       },
+      setPaused() {},
       end: (error: RpcError | null) => {
         if (outcome.ended !== undefined) return;
         outcome.ended = error === null ? 'OK' : error.message;

@@ -60,7 +60,7 @@ function answer(
     status = error?.message ?? 'served';
   };
   if (method?.kind === 'unary') method.handle(request, NO_METADATA, { respond: end });
-  else method?.open({ ...NO_METADATA, write: () => true, end });
+  else method?.open({ ...NO_METADATA, write: () => true, setPaused() {}, end });
   return status;
 }
 

@@ -14,14 +14,17 @@ async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
+const idsUpTo = (length: number): bigint[] =>
+  Array.from({ length }, (_, index) => BigInt(index + 1));
+
 /** A lease that the caller may not renew. */
 const FORBIDDEN = 999n;
 
 /** A stream on a member that answers at once (`isLeader`), or when the test lets it. */
-function createStream(isLeader: boolean, slots = new Semaphore(1000)) {
+function createStream(isLeader: boolean, slots = new Semaphore(2000)) {
   const store = { revision: 1 };
   const written: [bigint, number, number][] = [];
-  const state = { ended: undefined as string | undefined, hasRoom: true };
+  const state = { ended: undefined as string | undefined, hasRoom: true, isPaused: false };
   const waiting = new Map<bigint, { answer(ttl: number): void; fail(error: Error): void }>();
   const begun: bigint[] = [];
   const callers: { isGone: boolean }[] = [];
@@ -58,6 +61,9 @@ function createStream(isLeader: boolean, slots = new Semaphore(1000)) {
         const { header, id, ttl } = LeaseKeepAliveResponse.decode(bytesOf(message));
         written.push([id, ttl, header?.revision ?? 0]);
         return state.hasRoom;
+      },
+      setPaused: (isPaused) => {
+        state.isPaused = isPaused;
       },
       end: (error) => {
         state.ended = error === null ? 'OK' : error.message;
@@ -147,7 +153,7 @@ describe('A stream of keep-alives', () => {
   });
 
   it('gives back the memory of finished renewals, although the client is gone', async () => {
-    const slots = new Semaphore(50);
+    const slots = new Semaphore(100);
     const [first, second] = [createStream(false, slots), createStream(false, slots)];
     const ids = Array.from({ length: 100 }, (_, index) => BigInt(index + 1));
     first.ask(...ids);
@@ -158,11 +164,11 @@ describe('A stream of keep-alives', () => {
     assert.deepEqual([first.begun.length, second.begun.length], [50, 50]);
   });
 
-  it('goes on with a few at a time if other streams have taken the memory', async () => {
+  it('goes on with one at a time, as in etcd, if other streams have taken the memory', async () => {
     const { begun, waiting, written, ask } = createStream(false, new Semaphore(0));
     const ids = Array.from({ length: 100 }, (_, index) => BigInt(index + 1));
     ask(...ids);
-    assert.equal(begun.length, 16);
+    assert.equal(begun.length, 1);
     for (const id of ids) {
       await settle();
       waiting.get(id)?.answer(Number(id));
@@ -172,6 +178,62 @@ describe('A stream of keep-alives', () => {
       written.map(([id]) => id),
       ids,
     );
+  });
+
+  it('is paused while it has its share in progress, and leaves room for others', async () => {
+    const slots = new Semaphore(100);
+    const [flood, other] = [createStream(false, slots), createStream(false, slots)];
+    flood.ask(...idsUpTo(51));
+    other.ask(...idsUpTo(20));
+    assert.deepEqual([flood.begun.length, flood.state.isPaused], [50, true]);
+    assert.deepEqual([other.begun.length, other.state.isPaused], [20, false]);
+    for (const { answer } of flood.waiting.values()) answer(60);
+    await settle();
+    assert.deepEqual([flood.begun.length, flood.state.isPaused], [51, false]);
+  });
+
+  it('gets the same share as another busy one, although that came first', async () => {
+    const slots = new Semaphore(90);
+    const streams = [createStream(false, slots), createStream(false, slots)];
+    for (const { ask } of streams) ask(...idsUpTo(500));
+    for (const id of idsUpTo(100)) {
+      for (const { waiting } of streams) waiting.get(id)?.answer(60);
+      await settle();
+    }
+    for (const { begun, written } of streams) {
+      assert.ok(Math.abs(begun.length - written.length - 30) <= 1);
+    }
+  });
+
+  it('counts answers that wait behind an earlier renewal as part of its share', async () => {
+    const { begun, waiting, ask } = createStream(false, new Semaphore(100));
+    ask(...idsUpTo(500));
+    for (const id of idsUpTo(50).slice(1)) waiting.get(id)?.answer(60);
+    await settle();
+    assert.equal(begun.length, 50);
+  });
+
+  it('keeps no slot and begins nothing while its client does not read', async () => {
+    const slots = new Semaphore(100);
+    const { begun, state, waiting, ask } = createStream(false, slots);
+    ask(...idsUpTo(500));
+    state.hasRoom = false;
+    for (const { answer } of waiting.values()) answer(60);
+    await settle();
+    assert.deepEqual([begun.length, slots.freeCount, state.isPaused], [50, 100, true]);
+  });
+
+  it('gives back each slot once when a renewal fails among finished and unfinished ones', async () => {
+    const slots = new Semaphore(100);
+    const { waiting, ask } = createStream(false, slots);
+    ask(1n, 2n, 3n);
+    waiting.get(2n)?.answer(60);
+    waiting.get(1n)?.fail(new EtcdError('NoLeader'));
+    await settle();
+    assert.equal(slots.freeCount, 99);
+    waiting.get(3n)?.fail(new EtcdError('Canceled'));
+    await settle();
+    assert.equal(slots.freeCount, 100);
   });
 
   it('waits for a client that reads slowly', () => {
@@ -202,15 +264,18 @@ describe('A stream of keep-alives', () => {
     const { call, callers, waiting, written, ask } = createStream(false);
     ask(1n);
     call.closed();
-    assert.deepEqual(callers, [{ isGone: true }]);
+    assert.deepEqual(
+      callers.map(({ isGone }) => isGone),
+      [true],
+    );
     waiting.get(1n)?.answer(10);
     await settle();
     assert.deepEqual(written, []);
   });
 
-  it('ends if a client asks without end and reads nothing', () => {
+  it('ends if requests come without end although it is paused', () => {
     const { state, ask } = createStream(false);
-    for (let id = 1001n; id <= 102_001n; id++) ask(id);
+    for (let id = 1001n; id <= 103_001n; id++) ask(id);
     assert.equal(state.ended, 'etcdserver: too many requests');
   });
 });

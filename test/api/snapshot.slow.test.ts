@@ -48,6 +48,8 @@ class RecordedCall extends EventEmitter implements StreamCall {
     return this.room > 0;
   }
 
+  setPaused(): void {}
+
   end(error: RpcError | null): void {
     this.error = error;
     this.emit('ended');

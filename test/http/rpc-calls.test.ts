@@ -73,7 +73,7 @@ test('a stream that its client leaves was canceled; one that was ended keeps its
     },
   ]);
   assert.ok(watch?.kind === 'bidi');
-  const call: StreamCall = { ...CONTEXT, write: () => true, end() {} };
+  const call: StreamCall = { ...CONTEXT, write: () => true, setPaused() {}, end() {} };
   const left = watch.open(call);
   left.message(Buffer.alloc(3));
   opened?.write(Buffer.alloc(4));

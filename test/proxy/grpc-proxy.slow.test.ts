@@ -216,6 +216,19 @@ suite('the gRPC proxy', { timeout: 120_000 }, () => {
     assert.equal(Lease.methods.leaseKeepAlive.response.decode(answer.subarray(5)).ttl, 60);
   });
 
+  test('a burst of renewals is slowed down, and not refused', async (t) => {
+    const proxy = await proxyFor(t, [member.clientAddress]);
+    const session = connectHttp2(`http://${proxy.address}`);
+    t.after(() => session.destroy());
+    const { id } = await direct.call(Lease.methods.leaseGrant, { ttl: 60 });
+    const { path, request } = Lease.methods.leaseKeepAlive;
+    const renewal = request.encode({ id });
+    const framed = Buffer.concat([Buffer.of(0, 0, 0, 0, renewal.length), renewal]);
+    const rest = Buffer.alloc(2999 * framed.length, framed);
+    const answers = await buffer(post(session, path, renewal).end(rest));
+    assert.equal(answers.length / (5 + answers.readUInt32BE(1)), 3000);
+  });
+
   test('progress is told when it is asked for, and only to who has everything', async (t) => {
     const client = await connect(t);
     const watch = client.watch({ key: Buffer.from('progress') });

@@ -53,15 +53,17 @@ test('a stream whose requests no member takes holds a bounded part of them', () 
     unary: () => new Promise<never>(() => {}),
   };
   const endings: (string | undefined)[] = [];
+  const pauses: boolean[] = [];
   const method = relay(Lease.methods.leaseKeepAlive.path, upstream);
   if (method.kind === 'unary') throw new Error('no stream');
   const stream = method.open({
     metadata: () => undefined,
     write: () => true,
+    setPaused: (isPaused) => void pauses.push(isPaused),
     end: (error) => void endings.push(error?.message),
   });
-  for (let megabyte = 0; megabyte < 40; megabyte++) stream.message(Buffer.alloc(1024 * 1024));
-  assert.deepEqual(endings, ['etcdserver: too many requests']);
+  for (let part = 0; part < 2; part++) stream.message(Buffer.alloc(512 * 1024));
+  assert.deepEqual([pauses, endings], [[false, true], []]);
 });
 
 test('an answer that is older than one before is asked for again', async () => {
@@ -78,7 +80,9 @@ test('an answer that is older than one before is asked for again', async () => {
         resolve(RangeResponse.decode(bytes as Buffer).header?.revision ?? 0);
         return true;
       };
-      range.open({ metadata: () => undefined, write, end() {} }).message(Buffer.alloc(0));
+      range
+        .open({ metadata: () => undefined, write, setPaused() {}, end() {} })
+        .message(Buffer.alloc(0));
     });
   assert.deepEqual([await ask(), await ask()], [5, 6]);
 });
@@ -95,7 +99,7 @@ test('a transaction that writes is sent once, also if the cluster was restored t
         resolve(TxnResponse.decode(bytes as Buffer).header?.revision ?? 0);
         return true;
       };
-      txn.open({ metadata: () => undefined, write, end() {} }).message(request);
+      txn.open({ metadata: () => undefined, write, setPaused() {}, end() {} }).message(request);
     });
   const key = Buffer.from('key');
   const writing = TxnRequest.encode({ failure: [{ requestPut: { key } }] });

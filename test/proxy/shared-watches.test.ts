@@ -76,6 +76,7 @@ function start() {
     if (method.kind === 'unary') throw new Error('no stream');
     const receiver = method.open({
       metadata: () => undefined,
+      setPaused() {},
       end: (error) => void lines.push(`end: ${error?.message}`),
       write: (message) => {
         lines.push(describe(WatchResponse.decode(bytesOf(message))));

@@ -152,16 +152,20 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'a shorter one is raised',
     ],
     ['longest TTL', seconds(lessor.MAX_LEASE_TTL_SECONDS), '`too large lease TTL`'],
-    ['renewals that wait on one stream', count(leaseKeepAlive.MAX_QUEUED), '`too many requests`'],
     [
-      'different lease requests that a follower has yet to forward; at most one for 8 KiB of the memory, at least 50,000',
+      'renewals in one WebSocket frame that have to wait',
+      count(leaseKeepAlive.MAX_QUEUED),
+      '`too many requests`',
+    ],
+    [
+      'different calls of `TimeToLive` that a follower has yet to forward, half of them for one connection; at most one for 8 KiB of the memory, at least 50,000',
       count(leaseForwarding.MAX_QUEUED),
       'refused',
     ],
     [
-      'renewals in progress on all streams; at most one for 16 KiB of the memory',
+      'renewals in progress on all streams, half of them for one stream; at most one for 16 KiB of the memory',
       count(leaseKeepAlive.MAX_IN_PROGRESS.value),
-      'each stream continues with 16 at a time',
+      'flow control slows the stream down',
     ],
     [
       'connections of a follower for single lease requests; at most 1/16 of the open files, and one for 512 KiB of the memory',

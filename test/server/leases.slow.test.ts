@@ -7,7 +7,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { EtcdError, errorText } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { createPeerHandler } from '../../src/http/index.js';
-import { Lessor } from '../../src/lease/index.js';
+import { Caller, Lessor } from '../../src/lease/index.js';
 import {
   ClusterQueries,
   HttpPeerNetwork,
@@ -27,6 +27,7 @@ import { EntryType } from '../../src/raft/index.js';
 import { MemberLeases } from '../../src/server/leases/index.js';
 import { LeadershipCheck } from '../../src/server/leases/leadership-check.js';
 import { LeaseCheckpoints } from '../../src/server/leases/lease-checkpoints.js';
+import { MAX_QUEUED } from '../../src/server/leases/lease-forwarding.js';
 import {
   BATCH_PATH,
   decodeBatch,
@@ -373,11 +374,11 @@ describe('Lease requests on the leader', () => {
     lead();
     lessor.grant(7n, 2);
     clock.advance(2500);
-    const caller = { isGone: false };
+    const caller = new Caller();
     const left = watch(leases.requests.renew(7n, caller));
     const waiting = watch(leases.requests.renew(7n));
     await settle();
-    caller.isGone = true;
+    caller.leave();
     clock.advance(1000);
     await settle();
     assert.deepEqual([left.outcome, waiting.outcome], ['etcdserver: request canceled', 'pending']);
@@ -685,11 +686,11 @@ describe('Lease requests on a follower', () => {
 
   it('end when nobody waits any more, and when the member stops', async () => {
     const { clock, leases } = createMember();
-    const caller = { isGone: false };
+    const caller = new Caller();
     const left = watch(leases.requests.renew(7n, caller));
     const waiting = watch(leases.requests.renew(7n));
     await settle();
-    caller.isGone = true;
+    caller.leave();
     clock.advance(50);
     await settle();
     assert.deepEqual([left.outcome, waiting.outcome], ['etcdserver: request canceled', 'pending']);
@@ -835,12 +836,79 @@ describe('Lease requests on a follower', () => {
     state.answer = etcdThat(async () => 60);
     await leases.requests.renew(1n);
     const deliver = holdResponses(follower);
-    const [busy, other] = [{ isGone: false }, { isGone: false }];
+    const [busy, other] = [new Caller(), new Caller()];
     for (const id of idsUpTo(1000)) watch(leases.requests.renew(id, busy));
     const renewal = watch(leases.requests.renew(5000n, other));
     await deliver();
     await deliver();
     assert.equal(renewal.outcome, '60');
+  });
+
+  it('of one stream take turns with those of others in batches, too', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    const [busy, other] = [new Caller(), new Caller()];
+    for (const id of idsUpTo(20_000)) {
+      leader.lessor.grant(id, 60);
+      watch(follower.leases.requests.renew(id, busy));
+    }
+    // The busy stream asks for this lease, too, at the end of its queue.
+    const renewal = watch(follower.leases.requests.renew(20_000n, other));
+    await deliver();
+    await deliver();
+    assert.equal(renewal.outcome, '60');
+  });
+
+  it('cost nothing while they wait, for a leader or for a revocation', async () => {
+    let looks = 0;
+    class CountingCaller extends Caller {
+      override get isGone(): boolean {
+        looks++;
+        return super.isGone;
+      }
+    }
+    const [leader, follower, leaderless] = [createMember(), createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const caller = new CountingCaller();
+    for (const id of idsUpTo(100)) for (const { lessor } of [leader, follower]) lessor.grant(id, 2);
+    leader.clock.advance(2500);
+    const members = [leader, follower, leaderless];
+    for (const { leases } of members) {
+      for (const id of idsUpTo(100)) watch(leases.requests.renew(id, caller));
+    }
+    await settle();
+    looks = 0;
+    for (const { clock } of members) clock.advance(5000);
+    assert.equal(looks, 0);
+  });
+
+  it('of a stream that has ended are not sent, and leave no timer', async () => {
+    const { clock, leases, state } = createMember();
+    const { timerCount } = clock;
+    const caller = new Caller();
+    for (const id of idsUpTo(100)) watch(leases.requests.renew(id, caller));
+    caller.leave();
+    state.leaderUrls = [URL];
+    clock.advance(50);
+    assert.deepEqual([state.sent.length, clock.timerCount], [0, timerCount]);
+  });
+
+  it('are refused only to the connection that floods the queue with TimeToLive', async () => {
+    const { leases } = createMember();
+    const [busy, other] = [new Caller(), new Caller()];
+    const askAll = (caller: Caller, count: number) =>
+      idsUpTo(count).map((id) => watch(leases.requests.timeToLive(id, false, caller)));
+    const flood = askAll(busy, Math.ceil(MAX_QUEUED / 2) + 1);
+    const others = [...askAll(other, 1), watch(leases.requests.renew(7n, other))];
+    await settle();
+    assert.equal(flood.at(-1)?.outcome, 'etcdserver: too many requests');
+    assert.deepEqual(
+      others.map(({ outcome }) => outcome),
+      ['pending', 'pending'],
+    );
   });
 
   it('learn that a lease does not exist while its repeats keep coming', async () => {

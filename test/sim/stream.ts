@@ -40,6 +40,8 @@ export class SimStream {
   #onTheWay = 0;
   /** The member waits for the client to read, and hears nothing of it meanwhile. */
   #isMemberWaiting = false;
+  /** The handler takes no messages for now. */
+  #isPaused = false;
   #unheard: Buffer[] = [];
   #isCloseUnheard = false;
 
@@ -51,6 +53,10 @@ export class SimStream {
       metadata: (name) => (name === 'hasleader' && client.requiresLeader ? 'true' : undefined),
       client: identity,
       write: (message) => this.#write(this.#bytesOf(message)),
+      setPaused: (isPaused) => {
+        this.#isPaused = isPaused;
+        if (!isPaused) process.later(WAY_MS, () => this.#hear());
+      },
       end: (error) => {
         process.later(WAY_MS, () => {
           if (this.#isOver) return;
@@ -65,16 +71,16 @@ export class SimStream {
 
   send(message: Buffer): void {
     this.#process.later(WAY_MS, () => {
-      if (this.#isMemberWaiting) this.#unheard.push(message);
-      else if (!this.#isOver) this.#receiver.message(message);
+      this.#unheard.push(message);
+      this.#hear();
     });
   }
 
   /** The client will send nothing more. */
   halfClose(): void {
     this.#process.later(WAY_MS, () => {
-      if (this.#isMemberWaiting) this.#isCloseUnheard = true;
-      else if (!this.#isOver) this.#receiver.halfClosed();
+      this.#isCloseUnheard = true;
+      this.#hear();
     });
   }
 
@@ -110,8 +116,20 @@ export class SimStream {
     if (!this.#isMemberWaiting || this.#isOver) return;
     this.#isMemberWaiting = false;
     this.#receiver.drained();
-    for (const message of this.#unheard.splice(0)) this.#receiver.message(message);
-    if (!this.#isCloseUnheard) return;
+    this.#hear();
+  }
+
+  get #isHearing(): boolean {
+    return !this.#isOver && !this.#isMemberWaiting && !this.#isPaused;
+  }
+
+  #hear(): void {
+    while (this.#isHearing) {
+      const message = this.#unheard.shift();
+      if (message === undefined) break;
+      this.#receiver.message(message);
+    }
+    if (!this.#isHearing || !this.#isCloseUnheard) return;
     this.#isCloseUnheard = false;
     this.#receiver.halfClosed();
   }

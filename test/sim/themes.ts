@@ -302,7 +302,6 @@ export const LEASE_CHECKPOINTS: Bias = {
     'change.KEYS_PER_TURN': 2,
     'keep-alive-flood.KEEP_ALIVE_MS': 20,
     'lease-checkpoints.INTERVAL_MS': 500,
-    'revocation-waits.GONE_CHECK_MS': 20,
   },
 };
 

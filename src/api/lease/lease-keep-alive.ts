@@ -3,6 +3,7 @@ import { Fifo } from '../../base/fifo.js';
 import { knob } from '../../base/knob.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Semaphore } from '../../base/semaphore.js';
+import { Caller } from '../../lease/index.js';
 import type { LeaseRequests } from '../../server/leases/index.js';
 import type { StreamCall, StreamReceiver } from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
@@ -10,18 +11,16 @@ import { toStreamError } from '../rpc.js';
 import type { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 
-/** Limit of the renewals in progress on all streams together. Each takes up to 2 KiB. */
+/**
+ * Limit of the renewals in progress on all streams together. Each takes up to 2 KiB. One stream gets half of it, which
+ * is more than a follower can have in flight to its leader.
+ */
 export const MAX_IN_PROGRESS = knob(
   'lease-keep-alive.MAX_IN_PROGRESS',
-  Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 2048),
+  Math.floor(memoryLimitBytes(32 * 2 ** 20, 1 / 8) / 2048),
   [0, 3],
 );
-/**
- * Each stream may have this many renewals in progress beyond {@link MAX_IN_PROGRESS}, so that other streams cannot
- * starve it.
- */
-const ALWAYS_IN_PROGRESS = knob('lease-keep-alive.ALWAYS_IN_PROGRESS', 16, [1, 2]);
-/** Limit of a stream's renewals that wait to begin or to be sent. A client that sends more is not reading the responses. */
+/** Limit of the renewals that a paused stream still takes. One WebSocket frame can hold more. */
 export const MAX_QUEUED = 100_000;
 
 /** Renews leases. */
@@ -30,7 +29,7 @@ export type Renewals = Pick<LeaseRequests, 'renewNow' | 'renew'>;
 export interface KeepAliveDependencies {
   readonly renewals: Renewals;
   /** {@link MAX_IN_PROGRESS} slots, which all streams share. */
-  readonly slots: Pick<Semaphore, 'takeNow' | 'release'>;
+  readonly slots: Pick<Semaphore, 'freeCount' | 'takeNow' | 'release'>;
   readonly store: { readonly revision: number };
   readonly headers: ResponseHeaders;
   readonly flood: Pick<KeepAliveFlood, 'count' | 'afterDelay'>;
@@ -52,24 +51,30 @@ interface Pending {
   failure: unknown;
 }
 
+const isFinished = ({ ttlSeconds, failure }: Pending): boolean =>
+  ttlSeconds !== undefined || failure !== undefined;
+
 /**
  * A stream of keep-alives, answered in the order in which they arrive. If this member is the leader, it
  * renews each lease at once; otherwise it forwards each without waiting for those before it.
+ *
+ * A stream begins a renewal while it holds fewer slots than are free. So n busy streams get 1/(n + 1) of the slots each,
+ * and one share stays free for the next. A stream without a slot always gets one. While a renewal cannot begin, the
+ * stream is paused, and flow control slows down the client.
  */
 export class KeepAliveCall implements StreamReceiver {
   readonly #dependencies: KeepAliveDependencies;
   readonly #call: StreamCall;
-  readonly #caller = { isGone: false };
+  readonly #caller = new Caller();
   /** The ids of renewals that have not begun. */
   readonly #queue = new Fifo<bigint>();
-  /** Renewals that have begun, and whose responses are not sent. */
+  /** Renewals that have begun, and whose responses are not sent. Each holds a slot. */
   readonly #underWay = new Fifo<Pending>();
-  /** How many renewals in `#underWay` have not finished. */
-  #inProgress = 0;
   /** A renewal has failed and will end the stream, so no more begin. */
   #hasFailed = false;
   /** The client sends requests faster than it reads responses. */
   #isFull = false;
+  #isPaused = false;
   #isHalfClosed = false;
   /** A timer will continue with the queue. */
   #isDelayed = false;
@@ -93,7 +98,7 @@ export class KeepAliveCall implements StreamReceiver {
         }
         if (this.#answerNow(id)) return;
       }
-      if (this.#waitingCount >= MAX_QUEUED) throw new EtcdError('RequestTooManyRequests');
+      if (this.#queue.length >= MAX_QUEUED) throw new EtcdError('RequestTooManyRequests');
       this.#queue.push(id);
       this.#advance();
     } catch (error) {
@@ -112,8 +117,12 @@ export class KeepAliveCall implements StreamReceiver {
   }
 
   closed(): void {
-    this.#caller.isGone = true;
+    this.#caller.leave();
     this.#queue.clear();
+    // A renewal that has not finished still takes memory, and releases its slot when it does.
+    for (let pending = this.#underWay.shift(); pending; pending = this.#underWay.shift()) {
+      if (isFinished(pending)) this.#dependencies.slots.release();
+    }
   }
 
   /**
@@ -139,13 +148,12 @@ export class KeepAliveCall implements StreamReceiver {
     return this.#queue.length === 0 && this.#underWay.length === 0;
   }
 
-  get #waitingCount(): number {
-    return this.#queue.length + this.#underWay.length - this.#inProgress;
-  }
-
-  /** Sends finished responses and starts waiting renewals, as far as possible. */
+  /**
+   * Sends finished responses and starts waiting renewals, as far as possible. A client that does not read gets its
+   * responses too: they take less memory in the transport, and must not keep slots from other streams.
+   */
   #advance(): void {
-    while (!this.#isFull && !this.#caller.isGone) {
+    while (!this.#caller.isGone) {
       const { first } = this.#underWay;
       if (first?.failure !== undefined) {
         this.#end(first.failure);
@@ -153,10 +161,19 @@ export class KeepAliveCall implements StreamReceiver {
       }
       if (first?.ttlSeconds !== undefined) {
         this.#underWay.shift();
+        this.#dependencies.slots.release();
         this.#answer(first.id, first.header, first.ttlSeconds);
       } else if (!this.#beginNext()) break;
     }
-    if (this.#isHalfClosed && this.#isIdle && !this.#caller.isGone) this.#end(null);
+    if (this.#caller.isGone) return;
+    if (this.#isHalfClosed && this.#isIdle) this.#end(null);
+    else this.#setPaused(this.#queue.length > 0);
+  }
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    this.#call.setPaused(isPaused);
   }
 
   /**
@@ -171,14 +188,15 @@ export class KeepAliveCall implements StreamReceiver {
     return true;
   }
 
-  /** Starts the next waiting renewal. Returns false if none is waiting or too many are in progress. */
+  /** Starts the next waiting renewal. Returns false if none is waiting or it cannot begin yet. */
   #beginNext(): boolean {
     const { renewals, slots, store, headers } = this.#dependencies;
     const id = this.#queue.first;
-    if (id === undefined || this.#hasFailed) return false;
-    if (!slots.takeNow(this.#inProgress < ALWAYS_IN_PROGRESS.value)) return false;
+    if (id === undefined || this.#hasFailed || this.#isFull) return false;
+    const held = this.#underWay.length;
+    if (held > 0 && held >= slots.freeCount) return false;
+    if (!slots.takeNow(held === 0)) return false;
     this.#queue.shift();
-    this.#inProgress++;
     const header = headers.field(store.revision);
     const pending: Pending = { id, header, ttlSeconds: undefined, failure: undefined };
     this.#underWay.push(pending);
@@ -205,8 +223,7 @@ export class KeepAliveCall implements StreamReceiver {
     pending.ttlSeconds = ttlSeconds;
     pending.failure = failure;
     if (failure !== undefined) this.#hasFailed = true;
-    this.#inProgress--;
-    this.#dependencies.slots.release();
+    if (this.#caller.isGone) this.#dependencies.slots.release();
   }
 
   #refusalOf(id: bigint): unknown {
@@ -224,7 +241,7 @@ export class KeepAliveCall implements StreamReceiver {
 
   #end(error: unknown): void {
     if (this.#caller.isGone) return;
-    this.#caller.isGone = true;
+    this.closed();
     this.#call.end(error === null ? null : toStreamError(error));
   }
 }

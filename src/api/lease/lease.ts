@@ -2,6 +2,7 @@ import { RenewalAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import { Semaphore } from '../../base/semaphore.js';
+import { Caller } from '../../lease/index.js';
 import type { Steps } from '../../mvcc/index.js';
 import {
   Lease,
@@ -17,7 +18,7 @@ import {
 import { RequestKind } from '../../proto/internal-request.js';
 import { type KvorumServer, leaseGrantCost, type ProposalCallback } from '../../server/index.js';
 import type { LeaseRequests, LeaseTime } from '../../server/leases/index.js';
-import type { CallContext, RpcMethod } from '../../transport/index.js';
+import type { CallContext, ClientIdentity, RpcMethod } from '../../transport/index.js';
 import type { LeaseLimit } from '../limits/replicated.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { type CallReply, type Reply, unary } from '../rpc.js';
@@ -36,6 +37,13 @@ const MAX_KEYS_AT_ONCE = knob('lease.MAX_KEYS_AT_ONCE', 4096, [0, 1, 2]);
 
 /** The same limit for a list of all leases. */
 const MAX_LEASES_AT_ONCE = knob('lease.MAX_LEASES_AT_ONCE', 4096, [0, 1, 2]);
+
+/** Calls of TimeToLive have no stream, so their connections take turns. */
+const connections = new WeakMap<ClientIdentity, Caller>();
+
+function callerOf({ client }: CallContext): Caller | undefined {
+  return client && connections.getOrInsertComputed(client, () => new Caller());
+}
 
 /** Resolves when this call may use the event loop; long operations take turns. */
 async function ownTurn(store: Pick<KvorumServer['store'], 'inTurns' | 'revision'>): Promise<void> {
@@ -192,7 +200,7 @@ function handleTimeToLive(
   }
   const turn = isLong ? ownTurn(server.store) : Promise.resolve();
   turn
-    .then(() => leases.timeToLive(id, keys))
+    .then(() => leases.timeToLive(id, keys, callerOf(context)))
     .then(answer)
     .catch((error: unknown) => reply(error));
 }

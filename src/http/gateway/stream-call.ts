@@ -39,6 +39,8 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
   #receiver: StreamReceiver | undefined;
   #hasSlot = false;
   #isHalfClosed = false;
+  /** The method takes no messages for now. */
+  #isPaused = false;
   /** The HTTP status has been sent, together with the first message. */
   #hasBegun = false;
   /** How the call ended. Messages written before that are still sent. */
@@ -127,7 +129,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
       }
       this.#receiver = receiver;
       if (this.#message === undefined) {
-        exchange.setPaused(false);
+        exchange.setPaused(this.#isPaused);
         return;
       }
       receiver.message(this.#message);
@@ -154,6 +156,12 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
     return hasRoom;
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (this.#isHalfClosed || this.#ending !== undefined) return;
+    this.#setup.exchange.setPaused(isPaused || !this.#sender.isIdle);
+  }
+
   end(error: RpcError | null): void {
     if (this.#ending !== undefined) return;
     this.#ending = { error };
@@ -174,8 +182,8 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
   }
 
   #onLateValue(): void {
-    // While the client has responses to read, nothing is read from it.
-    if (this.#sender.isIdle) this.#setup.exchange.destroy();
+    // While the client has responses to read or the method has paused, nothing is read from it.
+    if (this.#sender.isIdle && !this.#isPaused) this.#setup.exchange.destroy();
     else this.#attempt(() => this.#incomplete.hold(this.#values.pendingBytes));
   }
 
@@ -196,7 +204,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
       this.#finish(this.#ending.error);
       return;
     }
-    if (!this.#isHalfClosed) this.#setup.exchange.setPaused(false);
+    if (!this.#isHalfClosed) this.#setup.exchange.setPaused(this.#isPaused);
     this.#receiver?.drained();
   }
 
@@ -207,6 +215,8 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
   }
 
   #finish(error: RpcError | null): void {
+    // The connection serves no further request until the rest of this one has been read.
+    if (this.#isPaused) this.#setup.exchange.setPaused(false);
     if (error === null) this.#begin(200, {});
     else this.#begin(httpStatusOf(error), JSON_HEADERS);
     this.#sender.end(error === null ? '' : errorLine(error));

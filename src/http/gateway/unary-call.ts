@@ -170,6 +170,9 @@ class CancellableCall implements StreamCall {
     return true;
   }
 
+  /** The only message has already arrived. */
+  setPaused(): void {}
+
   end(error: RpcError | null): void {
     if (this.#isOver) return;
     this.cancel();

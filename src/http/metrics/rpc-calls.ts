@@ -360,6 +360,10 @@ class CountedCall implements StreamCall {
     return this.#call.write(message);
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#call.setPaused(isPaused);
+  }
+
   end(error: RpcError | null): void {
     this.over(error?.code ?? GrpcCode.ok);
     this.#call.end(error);

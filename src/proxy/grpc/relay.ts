@@ -1,4 +1,4 @@
-import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
+import { errorText, GrpcCode, RpcError } from '../../base/errors.js';
 import { WireError } from '../../proto/wire.js';
 import { declaredMethod } from '../../transport/grpc-js-services.js';
 import type { RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
@@ -12,7 +12,7 @@ export interface Rewriting {
 }
 
 /**
- * Limit of requests on a stream that no member has accepted yet; a client that sends more is disconnected.
+ * Limit of requests on a stream that no member has accepted yet; beyond it, nothing is read from the client.
  * Such requests are small, except for the one that starts a `RangeStream`.
  */
 const MAX_WAITING_BYTES = 1024 * 1024;
@@ -121,14 +121,9 @@ class StreamRelay implements StreamReceiver {
 
   message(bytes: Buffer): void {
     if (this.#isOver) return;
-    if (this.#waitingBytes > MAX_WAITING_BYTES) {
-      this.#waiting = [];
-      this.#end(new EtcdError('RequestTooManyRequests'));
-      return;
-    }
     try {
       const request = this.#rewriting.request?.(bytes) ?? bytes;
-      this.#waitingBytes += request.length + REQUEST_BYTES;
+      this.#countWaiting(request.length + REQUEST_BYTES);
       if (this.#stream === undefined) this.#waiting.push(request);
       else this.#send(this.#stream, request);
     } catch (error) {
@@ -137,9 +132,12 @@ class StreamRelay implements StreamReceiver {
   }
 
   #send(stream: UpstreamStream, request: Buffer): void {
-    stream.write(request, () => {
-      this.#waitingBytes -= request.length + REQUEST_BYTES;
-    });
+    stream.write(request, () => this.#countWaiting(-request.length - REQUEST_BYTES));
+  }
+
+  #countWaiting(deltaBytes: number): void {
+    this.#waitingBytes += deltaBytes;
+    this.#call.setPaused(this.#waitingBytes > MAX_WAITING_BYTES);
   }
 
   halfClosed(): void {

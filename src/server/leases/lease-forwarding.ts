@@ -1,6 +1,5 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import { EtcdError } from '../../base/errors.js';
-import { Fifo } from '../../base/fifo.js';
 import { knob, relate } from '../../base/knob.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Scope } from '../../base/scope.js';
@@ -13,8 +12,11 @@ import { LeaderLink, type LeaseAnswer, type LeaseQuestion, type Outcome } from '
 import { BATCH_ITEM_BYTES } from './renewal-batch.js';
 import { RequestWindow } from './request-window.js';
 
-/** Limit of different requests that wait to be sent. Each takes about 1 KiB. */
-export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 30, 1 / 8) / 1024));
+/**
+ * Limit of different calls of TimeToLive that wait to be sent. Each takes about 1 KiB. A caller may have as many as are
+ * still free, so it always leaves room for others. Renewals are limited by their streams.
+ */
+export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 27, 1 / 8) / 1024));
 /**
  * Renewals in one request. With its headers it fits into IPv6's smallest packet, 1,280 bytes. So it passes a link with
  * a wrong MTU, as etcd's single renewals do.
@@ -28,64 +30,72 @@ const MAX_BATCHES_IN_FLIGHT = 50;
  * ten connections, and a leader that hangs gets fifty.
  */
 const COLLECTING_MS = knob('lease-forwarding.COLLECTING_MS', 2, [0, 20]);
-/** How often failed requests are sent again, and callers are checked for their time limit. */
+/** How often failed requests are sent again. */
 const RETRY_MS = knob('lease-forwarding.RETRY_MS', 50, [10]);
 /** How long to wait for the revocation of an expired lease before the leader is asked again. */
 const EXPIRED_WAIT_MS = knob('lease-forwarding.EXPIRED_WAIT_MS', 1000, [0, 50]);
 
 export interface LeaseForwardingDependencies {
   readonly scope: Scope;
-  readonly lessor: Pick<Lessor, 'get' | 'isPrimary'>;
+  readonly lessor: Pick<Lessor, 'get' | 'isPrimary' | 'revocationWaits'>;
   readonly node: Pick<RaftView, 'isLeader' | 'leader'>;
   readonly cluster: Pick<Cluster, 'member'>;
   readonly queries: Pick<ClusterQueries, 'exchange'>;
 }
 
+type Refusal = 'Canceled' | 'NoLeader' | 'RequestTooManyRequests' | 'Stopped' | 'Timeout';
+
 interface Waiter {
-  readonly caller: Caller;
+  request: Request;
   readonly timeoutMs: number;
   deadlineMs: number;
   readonly resolve: (answer: LeaseAnswer | undefined) => void;
   readonly reject: (error: Error) => void;
+  cancelTimer: () => void;
+  readonly forgetCaller: () => void;
 }
 
-/** A question to the leader, and all callers that share its answer. */
+/** A caller's question to the leader, and its repeats, which share the answer. */
 interface Request extends LeaseQuestion {
+  readonly caller: Caller;
   readonly key: bigint | string;
-  waiters: Waiter[];
-  /** Whether the request was last put into `#alone`, rather than `#forBatches`. */
-  isAlone: boolean;
+  readonly waiters: Set<Waiter>;
+  queuedAtMs: number;
+  /** Set while the request waits for the revocation of its lease. */
+  cancelPause: (() => void) | undefined;
 }
 
 /**
  * Sends requests about leases, which only the leader can answer, to its peer port.
  *
- * 1. A request waits until it can be sent, and identical requests join it meanwhile. They never join one that is in
- *    flight: the leader may have renewed the lease before they arrived, but their clients count the TTL from their own
- *    request.
+ * 1. A request waits in its caller's queue, and the callers take turns. The caller's repeats join it meanwhile. They
+ *    never join one that is in flight: the leader may have renewed the lease before they arrived, but the client counts
+ *    the TTL from its own request.
  * 2. Renewals go in batches, up to {@link MAX_BATCHES_IN_FLIGHT} at a time.
  * 3. Other requests go alone, within a {@link RequestWindow}. So do the renewals that must wait at the leader, and all
- *    renewals if the leader takes no batches. Their callers take turns. While the leader answers, a renewal that waits
- *    for its turn does not time out: an etcd serves a stream's renewals one by one, however long that takes.
+ *    renewals if the leader takes no batches. While the leader answers, a renewal that waits for its turn does not time
+ *    out: an etcd serves a stream's renewals one by one, however long that takes.
  * 4. A request that has failed pauses, and then begins again. After a change of leader, all begin again.
+ *
+ * A request costs no time while it waits. Only a change of leader visits all of them.
  */
 export class LeaseForwarding {
   readonly #dependencies: LeaseForwardingDependencies;
-  /** Every request that somebody waits for. */
+  /** Every request that somebody waits for. Each is in a queue, in flight, paused, or in `#toRetry`. */
   readonly #requests = new Set<Request>();
-  /** The requests in `#forBatches` and `#alone`, by key. */
-  readonly #unsent = new Map<Request['key'], Request>();
-  readonly #forBatches = new Fifo<Request>();
+  readonly #forBatches = new CallerQueues<Request>();
   readonly #alone = new CallerQueues<Request>();
-  /** Each of these requests is paused until the given time, or until its lease is gone. */
-  readonly #paused = new Map<Request, number>();
+  /** The next check queues these again. */
+  readonly #toRetry = new Set<Request>();
   readonly #checks: BusyInterval;
+  /** Callers share one error of each kind, because a stack trace costs more than a renewal. */
+  readonly #errors = new Map<Refusal, EtcdError>();
   #link: LeaderLink;
   #window: RequestWindow;
   #batchesInFlight = 0;
   #hasLastBatchFailed = false;
-  /** The leader has answered a single request since the last check. */
-  #hasAdvanced = false;
+  /** When the leader last answered a single request. */
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
   #cancelCollecting: (() => void) | undefined;
 
   constructor(dependencies: LeaseForwardingDependencies) {
@@ -95,8 +105,9 @@ export class LeaseForwarding {
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#checks = new BusyInterval(scope, RETRY_MS.value, () => this.#check());
     scope.onClose(() => {
-      const stopped = new EtcdError('Stopped');
-      for (const { waiters } of this.#takeAll()) for (const { reject } of waiters) reject(stopped);
+      for (const { waiters } of this.#requests) {
+        for (const waiter of waiters) this.#refuse(waiter, 'Stopped');
+      }
     });
   }
 
@@ -110,19 +121,33 @@ export class LeaseForwarding {
     deadlineMs: number,
   ): Promise<LeaseAnswer | undefined> {
     return new Promise((resolve, reject) => {
-      if (this.#dependencies.scope.isClosed) throw new EtcdError('Stopped');
-      const key = kind === 'renewal' ? id : `${kind} ${id}`;
-      if (this.#unsent.size >= MAX_QUEUED && !this.#unsent.has(key)) {
-        throw new EtcdError('RequestTooManyRequests');
-      }
-      const timeoutMs = deadlineMs - this.#dependencies.scope.nowMs();
-      this.#enqueue({
+      const { scope } = this.#dependencies;
+      if (scope.isClosed) throw this.#error('Stopped');
+      if (caller.isGone) throw this.#error('Canceled');
+      const nowMs = scope.nowMs();
+      const request: Request = {
         kind,
         id,
-        key,
-        waiters: [{ caller, timeoutMs, deadlineMs, resolve, reject }],
-        isAlone: false,
-      });
+        caller,
+        key: kind === 'renewal' ? id : `${kind} ${id}`,
+        waiters: new Set(),
+        queuedAtMs: nowMs,
+        cancelPause: undefined,
+      };
+      if (!this.#hasRoomFor(request)) throw this.#error('RequestTooManyRequests');
+      const timeoutMs = deadlineMs - nowMs;
+      const waiter: Waiter = {
+        request,
+        timeoutMs,
+        deadlineMs,
+        resolve,
+        reject,
+        cancelTimer: scope.setTimeout(() => this.#onDeadline(waiter), Math.max(0, timeoutMs)),
+        forgetCaller: caller.onGone(() => this.#refuse(waiter, 'Canceled')),
+      };
+      request.waiters.add(waiter);
+      this.#requests.add(request);
+      this.#enqueue(request);
       this.#checks.wake();
       this.#send();
     });
@@ -135,59 +160,48 @@ export class LeaseForwarding {
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#batchesInFlight = 0;
     this.#hasLastBatchFailed = false;
-    for (const request of this.#takeAll()) this.#enqueue(request);
+    for (const request of this.#requests) this.#withdraw(request);
+    for (const request of this.#requests) this.#enqueue(request);
     // Send later, because Raft is still processing its current step.
     if (this.#requests.size > 0) scope.setImmediate(() => this.#send());
   }
 
-  #takeAll(): Request[] {
-    const all = [...this.#requests];
-    this.#requests.clear();
-    this.#unsent.clear();
-    this.#forBatches.clear();
-    this.#alone.clear();
-    this.#paused.clear();
-    return all;
+  #hasRoomFor(request: Request): boolean {
+    if (request.kind === 'renewal' || this.#alone.find(request) !== undefined) return true;
+    return this.#alone.lengthOf(request.caller) < MAX_QUEUED - this.#alone.length;
   }
 
   #enqueue(request: Request, mustGoAlone = request.kind !== 'renewal'): void {
-    request.isAlone = mustGoAlone || !this.#link.takesBatches;
-    const same = this.#unsent.get(request.key);
+    const isAlone = mustGoAlone || !this.#link.takesBatches;
+    const sameInBatch = this.#forBatches.find(request);
+    const same = this.#alone.find(request) ?? (isAlone ? undefined : sameInBatch);
     if (same !== undefined) {
-      if (same.isAlone || !request.isAlone) {
-        this.#merge(request, same);
-        return;
-      }
-      // Send the merged request alone. In a batch, the leader would answer `askAlone` again, for as long as repeats
-      // keep coming.
-      this.#merge(same, request);
-    }
-    const [first] = request.waiters;
-    if (first === undefined) {
-      this.#requests.delete(request);
+      this.#merge(request, same);
       return;
     }
-    this.#requests.add(request);
-    this.#unsent.set(request.key, request);
-    if (request.isAlone) this.#alone.push(first.caller, request);
-    else this.#forBatches.push(request);
+    // Send the merged request alone. In a batch, the leader would answer `askAlone` again, for as long as repeats
+    // keep coming.
+    if (sameInBatch !== undefined) this.#merge(sameInBatch, request);
+    if (isAlone) request.queuedAtMs = this.#dependencies.scope.nowMs();
+    (isAlone ? this.#alone : this.#forBatches).push(request);
   }
 
   #merge(from: Request, into: Request): void {
-    for (const waiter of from.waiters) into.waiters.push(waiter);
-    from.waiters = [];
+    for (const waiter of from.waiters) {
+      waiter.request = into;
+      into.waiters.add(waiter);
+    }
     this.#requests.delete(from);
-    if (this.#unsent.get(from.key) === from) this.#unsent.delete(from.key);
+    this.#withdraw(from);
   }
 
-  /** The next request that somebody still waits for. */
-  #take(queue: Pick<Fifo<Request>, 'shift'>): Request | undefined {
-    for (let request = queue.shift(); request !== undefined; request = queue.shift()) {
-      if (this.#unsent.get(request.key) === request) this.#unsent.delete(request.key);
-      if (request.waiters.length > 0) return request;
-      this.#requests.delete(request);
-    }
-    return undefined;
+  /** Takes a request out of the place where it waits. */
+  #withdraw(request: Request): void {
+    this.#forBatches.delete(request);
+    this.#alone.delete(request);
+    this.#toRetry.delete(request);
+    request.cancelPause?.();
+    request.cancelPause = undefined;
   }
 
   /** Undefined if no other member is known to lead. */
@@ -200,7 +214,7 @@ export class LeaseForwarding {
     const urls = this.#leaderUrls;
     if (urls === undefined) return;
     while (this.#window.hasRoom) {
-      const request = this.#take(this.#alone);
+      const request = this.#alone.shift();
       if (request === undefined) break;
       void this.#sendAlone(urls, request);
     }
@@ -222,11 +236,11 @@ export class LeaseForwarding {
       if (this.#batchesInFlight >= MAX_BATCHES_IN_FLIGHT) return;
       const batch: Request[] = [];
       while (batch.length < MAX_BATCH.value) {
-        const request = this.#take(this.#forBatches);
+        const request = this.#forBatches.shift();
         if (request === undefined) break;
         batch.push(request);
       }
-      if (batch.length > 0) void this.#sendBatch(urls, batch);
+      void this.#sendBatch(urls, batch);
       // Otherwise a leader that refuses connections would be dialed for every queued batch, at each check.
       if (this.#hasLastBatchFailed) return;
     }
@@ -246,11 +260,12 @@ export class LeaseForwarding {
 
   async #sendAlone(urls: readonly string[], request: Request): Promise<void> {
     const link = this.#link;
+    for (const waiter of request.waiters) this.#extendWhileQueued(waiter);
     const leave = this.#window.enter();
     const outcome = await link.ask(urls, request);
     leave(outcome !== 'failed' && outcome !== 'otherUrl');
     if (link !== this.#link) return;
-    if (typeof outcome !== 'string') this.#hasAdvanced = true;
+    if (typeof outcome !== 'string') this.#answeredAtMs = this.#dependencies.scope.nowMs();
     this.#settle(request, outcome);
     // After a failure, wait for the next check. Otherwise a leader that refuses connections would be dialed for every
     // queued request.
@@ -258,73 +273,85 @@ export class LeaseForwarding {
   }
 
   #settle(request: Request, outcome: Outcome = 'failed'): void {
-    const { scope } = this.#dependencies;
     if (!this.#requests.has(request)) return;
     if (outcome === 'askAlone') this.#enqueue(request, true);
     else if (outcome === 'otherUrl') this.#enqueue(request);
-    else if (outcome === 'failed') this.#paused.set(request, scope.nowMs());
-    // The pause ends when this member applies the revocation. That may be late, so it also has a time limit.
-    else if (outcome === 'expired')
-      this.#paused.set(request, scope.nowMs() + EXPIRED_WAIT_MS.value + RETRY_MS.value);
-    else {
-      this.#requests.delete(request);
-      for (const { resolve } of request.waiters) resolve(outcome);
+    else if (outcome === 'failed') this.#toRetry.add(request);
+    else if (outcome === 'expired') this.#pauseUntilRevoked(request);
+    else this.#answer(request, outcome);
+  }
+
+  /** This member may apply the revocation late, so the pause also has a time limit. */
+  #pauseUntilRevoked(request: Request): void {
+    const { scope, lessor } = this.#dependencies;
+    const retry = (): void => {
+      this.#withdraw(request);
+      this.#toRetry.add(request);
+    };
+    if (lessor.get(request.id) === undefined) {
+      retry();
+      return;
     }
+    const cancelTimer = scope.setTimeout(retry, EXPIRED_WAIT_MS.value);
+    const cancelWait = lessor.revocationWaits.listen(request.id, retry);
+    request.cancelPause = () => {
+      cancelTimer();
+      cancelWait();
+    };
   }
 
   /** Returns whether somebody still waits. */
   #check(): boolean {
-    const { scope, node, lessor } = this.#dependencies;
-    const nowMs = scope.nowMs();
-    if (this.#hasAdvanced) this.#restartLimits(nowMs);
-    if (!this.#dismissCallers(nowMs)) {
-      this.#takeAll();
-      return false;
-    }
+    const { node, lessor } = this.#dependencies;
     if (node.isLeader && lessor.isPrimary) {
-      for (const { waiters } of this.#takeAll()) {
-        for (const { resolve } of waiters) resolve(undefined);
-      }
-      return false;
+      for (const request of this.#requests) this.#answer(request, undefined);
     }
-    for (const [request, untilMs] of this.#paused) {
-      if (untilMs > nowMs && lessor.get(request.id) !== undefined) continue;
-      this.#paused.delete(request);
-      this.#enqueue(request);
-    }
+    for (const request of this.#toRetry) this.#enqueue(request);
+    this.#toRetry.clear();
     this.#send();
-    return true;
+    return this.#requests.size > 0;
   }
 
   /** Only for renewals: a call of TimeToLive would stay in the queue after its client has given up. */
-  #restartLimits(nowMs: number): void {
-    this.#hasAdvanced = false;
-    for (const { kind, isAlone, waiters } of this.#unsent.values()) {
-      if (kind !== 'renewal' || !isAlone) continue;
-      for (const waiter of waiters) waiter.deadlineMs = nowMs + waiter.timeoutMs;
+  #extendWhileQueued(waiter: Waiter): void {
+    const { kind, queuedAtMs } = waiter.request;
+    if (kind !== 'renewal' || this.#answeredAtMs <= queuedAtMs) return;
+    waiter.deadlineMs = Math.max(waiter.deadlineMs, this.#answeredAtMs + waiter.timeoutMs);
+  }
+
+  #onDeadline(waiter: Waiter): void {
+    const { scope, node } = this.#dependencies;
+    if (this.#alone.find(waiter.request) === waiter.request) this.#extendWhileQueued(waiter);
+    const leftMs = waiter.deadlineMs - scope.nowMs();
+    if (leftMs >= 1) waiter.cancelTimer = scope.setTimeout(() => this.#onDeadline(waiter), leftMs);
+    else if (!node.isLeader && this.#leaderUrls === undefined) this.#refuse(waiter, 'NoLeader');
+    else this.#refuse(waiter, 'Timeout');
+  }
+
+  #answer(request: Request, answer: LeaseAnswer | undefined): void {
+    for (const waiter of request.waiters) {
+      this.#dismiss(waiter);
+      waiter.resolve(answer);
     }
   }
 
-  /** Ends the wait of callers that are gone or out of time. Returns whether others remain. */
-  #dismissCallers(nowMs: number): boolean {
-    const isOver = ({ caller, deadlineMs }: Waiter): boolean =>
-      caller.isGone || deadlineMs <= nowMs;
-    const lacksLeader = !this.#dependencies.node.isLeader && this.#leaderUrls === undefined;
-    // Callers share one error of each kind, because a stack trace costs more than a renewal.
-    let canceled: Error | undefined;
-    let late: Error | undefined;
-    let isAwaited = false;
-    for (const request of this.#requests) {
-      if (request.waiters.some(isOver)) {
-        canceled ??= new EtcdError('Canceled');
-        late ??= new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
-        for (const { caller, reject } of request.waiters.filter(isOver)) {
-          reject(caller.isGone ? canceled : late);
-        }
-        request.waiters = request.waiters.filter((waiter) => !isOver(waiter));
-      }
-      isAwaited ||= request.waiters.length > 0;
-    }
-    return isAwaited;
+  #refuse(waiter: Waiter, refusal: Refusal): void {
+    this.#dismiss(waiter);
+    waiter.reject(this.#error(refusal));
+  }
+
+  /** A request ends with its last waiter. */
+  #dismiss(waiter: Waiter): void {
+    const { request } = waiter;
+    waiter.cancelTimer();
+    waiter.forgetCaller();
+    request.waiters.delete(waiter);
+    if (request.waiters.size > 0) return;
+    this.#requests.delete(request);
+    this.#withdraw(request);
+  }
+
+  #error(refusal: Refusal): EtcdError {
+    return this.#errors.getOrInsertComputed(refusal, () => new EtcdError(refusal));
   }
 }

@@ -1,16 +1,11 @@
 import { EtcdError } from '../../base/errors.js';
 import type { Scope } from '../../base/scope.js';
-import type { Caller, Lessor } from '../../lease/index.js';
+import { Caller, type Lessor } from '../../lease/index.js';
 import type { RaftView } from '../../raft/index.js';
 import type { LeaseAnswer, LeaseQuestion } from './leader-link.js';
 import type { LeadershipCheck } from './leadership-check.js';
 import type { LeaseForwarding } from './lease-forwarding.js';
-import {
-  type LeaseTime,
-  NotPrimaryError,
-  PERMANENT_CALLER,
-  type PrimaryLeases,
-} from './primary-leases.js';
+import { type LeaseTime, NotPrimaryError, type PrimaryLeases } from './primary-leases.js';
 
 export interface LeaseRequestsOptions {
   /** Time limit of a request: 5 s plus two election timeouts. */
@@ -33,6 +28,8 @@ export interface LeaseRequestsDependencies {
 export class LeaseRequests {
   readonly #timeoutMs: number;
   readonly #dependencies: LeaseRequestsDependencies;
+  /** Stands for all requests that name no caller. */
+  readonly #anonymous = new Caller();
 
   constructor(options: LeaseRequestsOptions, dependencies: LeaseRequestsDependencies) {
     this.#timeoutMs = options.timeoutMs;
@@ -51,7 +48,7 @@ export class LeaseRequests {
    * Renews a lease. Returns the TTL in seconds, 0 if the lease does not exist.
    * @throws EtcdError NoLeader, Timeout, TimeoutWaitAppliedIndex, Stopped; NotPrimaryError
    */
-  async renew(id: bigint, caller: Caller = PERMANENT_CALLER): Promise<number> {
+  async renew(id: bigint, caller = this.#anonymous): Promise<number> {
     const { node, leadership, primary } = this.#dependencies;
     // This leader cannot reach the others, so the client should use another member.
     if (node.isLeader && !(await leadership.confirm()) && node.isLeader) {
@@ -70,7 +67,7 @@ export class LeaseRequests {
   async timeToLive(
     id: bigint,
     withKeys: boolean,
-    caller: Caller = PERMANENT_CALLER,
+    caller = this.#anonymous,
   ): Promise<LeaseTime | undefined> {
     const { node, primary } = this.#dependencies;
     if (node.isLeader) return await primary.timeToLive(id, withKeys).catch(throwForClient);

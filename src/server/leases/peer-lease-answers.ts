@@ -40,14 +40,9 @@ export class PeerLeaseAnswers {
     // Refuse at once, since a waiting request would hold a connection. The follower asks again after the revocation.
     const primary = this.#primary;
     if (primary.isEnding(request.id)) return EXPIRED;
-    const caller = {
-      get isGone() {
-        return primary.isEnding(request.id);
-      },
-    };
     try {
       // Only the primary can say that a lease does not exist.
-      const ttl = await primary.renew(request.id, caller);
+      const ttl = await primary.renew(request.id);
       if (ttl === 0) return NOT_FOUND;
       const answer = LeaseKeepAliveResponse.encode({ id: request.id, ttl });
       return { status: 200, body: answer };

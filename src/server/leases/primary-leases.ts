@@ -9,8 +9,6 @@ import type { PendingRevocations } from './pending-revocations.js';
 /** How long a lease request waits until committed entries are applied. */
 const APPLY_TIMEOUT_MS = 1000;
 
-export const PERMANENT_CALLER: Caller = { isGone: false };
-
 /**
  * This member does not decide when leases expire: another one is the leader, or this one has not taken over
  * yet.
@@ -86,20 +84,22 @@ export class PrimaryLeases {
 
   /**
    * Renews a lease. Returns the TTL in seconds, 0 if the lease does not exist.
-   * @throws NotPrimaryError, EtcdError Canceled if the caller is gone, and EtcdErrors if a checkpoint cannot be
-   * cleared
+   * Only a request with a `caller` waits for the revocation of an expired lease.
+   * @throws NotPrimaryError, EtcdError Canceled if the caller is gone or there is none to wait, and EtcdErrors if a
+   * checkpoint cannot be cleared
    */
-  async renew(id: bigint, caller: Caller = PERMANENT_CALLER): Promise<number> {
+  async renew(id: bigint, caller?: Caller): Promise<number> {
     if (this.#lessor.isPrimary && this.#revocations.has(id)) await this.#caughtUp();
     // After each wait another member may be the leader, so start again from the beginning.
     for (;;) {
       const isLeader = await this.#leadership.confirm();
       if (!isLeader || !this.#lessor.isPrimary || this.#scope.isClosed) throw new NotPrimaryError();
-      if (caller.isGone) throw new EtcdError('Canceled');
+      if (caller?.isGone) throw new EtcdError('Canceled');
       const lease = this.#lessor.get(id);
       if (lease === undefined) {
         if (await this.#isGone(id)) return 0;
       } else if (this.#lessor.isExpired(lease)) {
+        if (caller === undefined) throw new EtcdError('Canceled');
         // The lease is about to be revoked. Wait until it is gone: before that, a new leader could still
         // continue it.
         await this.#lessor.revocationWaits.wait(id, caller);

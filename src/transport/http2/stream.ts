@@ -70,10 +70,12 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
   /** A unary handler was called and has not responded yet. */
   #isHandling = false;
   #hasMessage = false;
+  /** The handler takes no messages for now. */
+  #isPaused = false;
   /** The request message of a server stream, until the client has ended its side. */
   #request: Buffer | undefined = undefined;
   #partial: PartialMessage | undefined = undefined;
-  /** Messages that arrived while the client did not read. Later ones are added at the end. */
+  /** Messages that arrived while the stream took none. Later ones are added at the end. */
   #input: WaitingInput | undefined = undefined;
   #receiver: StreamReceiver | undefined = undefined;
 
@@ -108,9 +110,13 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     if (this.head.method?.kind === 'bidi') this.#open();
   }
 
-  /** Whether client messages are waiting until the client has read. */
+  /** Whether client messages are waiting for the client to read, or for the handler to resume. */
   get isInputWaiting(): boolean {
     return this.#input !== undefined;
+  }
+
+  get #takesInput(): boolean {
+    return !this.awaitsDrain && !this.#isPaused;
   }
 
   /** Handles a part of the body. */
@@ -119,10 +125,10 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     if (at < end && !this.#isOver) this.#keepWaiting(bytes, at, end);
   }
 
-  /** Passes messages to the handler as long as the client reads the responses; returns where it stopped. */
+  /** Passes messages to the handler as long as the stream takes them; returns where it stopped. */
   #take(bytes: Buffer, start: number, end: number): number {
     let at = start;
-    while (at < end && !this.#isOver && !this.awaitsDrain) {
+    while (at < end && !this.#isOver && this.#takesInput) {
       at =
         this.#partial === undefined
           ? this.#wholeMessages(bytes, at, end)
@@ -166,9 +172,11 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     if (input.hasEnded) this.remoteEnd();
   }
 
-  /** Continues in a later turn, unless the client has to read first. */
+  /** Continues in a later turn, unless the client has to read or the handler has to resume first. */
   #planReading(input: WaitingInput): void {
     if (input.isPlanned || this.awaitsDrain) return;
+    // A paused handler must still learn that it can write again, since it may resume only then.
+    if (this.#isPaused && !input.isDrained) return;
     input.isPlanned = true;
     this.#host.planReading(this);
   }
@@ -236,6 +244,11 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     return this.#isOver || this.#host.write(this, message);
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (this.#input !== undefined) this.#planReading(this.#input);
+  }
+
   end(error: RpcError | null): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -290,7 +303,7 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
       at = start + length;
       this.#message(bytes[start - PREFIX_BYTES] as number, bytes.subarray(start, at));
       if (this.#isOver) return end;
-      if (this.awaitsDrain) return at;
+      if (!this.#takesInput) return at;
     }
     if (at < end) this.#partial = new PartialMessage();
     return at;

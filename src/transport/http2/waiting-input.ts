@@ -5,7 +5,7 @@ const FIRST_CAPACITY_BYTES = knob('waiting-input.FIRST_CAPACITY_BYTES', 16 * 102
 const PART_BYTES = knob('waiting-input.PART_BYTES', 16 * 1024, [100]);
 
 /**
- * Messages of a client that does not read its responses. They are processed when it has read them. Their size
+ * Messages of a client that does not read its responses, or whose handler has paused the stream. Their size
  * is limited by the stream's receive window, which is not increased meanwhile.
  */
 export class WaitingInput {

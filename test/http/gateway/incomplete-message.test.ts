@@ -8,8 +8,9 @@ import type { Exchange, ExchangeListener } from '../../../src/http/gateway/excha
 import { Parts } from '../../../src/http/gateway/parts.js';
 import { GatewayStream } from '../../../src/http/gateway/stream-call.js';
 import { UnaryCall } from '../../../src/http/gateway/unary-call.js';
+import { BODY_TIMEOUT_MS } from '../../../src/http/request-body.js';
 import { MessageType } from '../../../src/proto/json/message-type.js';
-import { MemoryBudget, type RpcMethod } from '../../../src/transport/index.js';
+import { MemoryBudget, type RpcMethod, type StreamCall } from '../../../src/transport/index.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 /** A client of which the test says what it sends. */
@@ -19,6 +20,7 @@ class TestExchange implements Exchange {
   listener: ExchangeListener | undefined;
   status: number | undefined;
   isDestroyed = false;
+  isPaused = false;
 
   listen(listener: ExchangeListener): void {
     this.listener = listener;
@@ -33,7 +35,9 @@ class TestExchange implements Exchange {
     return true;
   }
   end(): void {}
-  setPaused(): void {}
+  setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused;
+  }
   ignoreBody(): void {}
   destroy(): void {
     this.isDestroyed = true;
@@ -120,4 +124,23 @@ test('a stream may be silent between its messages, and after them', () => {
   exchange.listener?.ended();
   clock.advance(1_000_000);
   assert.equal(exchange.isDestroyed, false);
+});
+
+test('a stream that its method has paused is not read, and its incomplete message is not late', () => {
+  const { clock, open } = setUp(300_000);
+  const calls: StreamCall[] = [];
+  const exchange = open({
+    ...watch,
+    open(call) {
+      calls.push(call);
+      return receiver;
+    },
+  });
+  exchange.receive('{"create_request":');
+  calls[0]?.setPaused(true);
+  calls[0]?.write(Buffer.alloc(0));
+  clock.advance(2 * BODY_TIMEOUT_MS);
+  assert.deepEqual([exchange.isPaused, exchange.isDestroyed], [true, false]);
+  calls[0]?.setPaused(false);
+  assert.equal(exchange.isPaused, false);
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { EtcdError } from '../../../src/base/errors.js';
 import { GrpcClient, GrpcError } from '../../support/grpc.js';
 import { PATIENCE_MS } from '../../support/wait.js';
 import { RawClient, requestWith } from './raw-client.js';
@@ -61,6 +62,38 @@ for (const [name, serve] of Object.entries(TRANSPORTS)) {
       );
       assert.match(await failure(client.unary('test.Echo/Nothing', Buffer.alloc(0))), /^12 /);
       assert.match(await failure(client.unary('test.Nothing/Echo', Buffer.alloc(0))), /^12 /);
+    });
+
+    it('is not heard while the handler has paused its stream, and loses nothing', async (context) => {
+      const { port, witness } = await serve(context);
+      const client = new GrpcClient(`127.0.0.1:${port}`);
+      context.after(() => client.close());
+      const stream = client.bidirectional('test.Echo/Open');
+      await witness.until(() => witness.calls.length === 1);
+      witness.calls[0]?.setPaused(true);
+      // More than the stream's window.
+      const sent = Array.from({ length: 300 }, (_, index) => String(index).padEnd(10_000));
+      for (const text of sent) stream.send(Buffer.from(text));
+      stream.halfClose();
+      for (let call = 0; call < 20; call++) await client.unary('test.Echo/Echo', Buffer.alloc(1));
+      assert.deepEqual([witness.messages.length, witness.halfClosed], [0, 0]);
+      witness.calls[0]?.setPaused(false);
+      await witness.until(() => witness.halfClosed === 1);
+      assert.deepEqual(witness.messages.map(String), sent);
+    });
+
+    it('gets the status of a stream that ends while it is paused', async (context) => {
+      const { port, witness } = await serve(context);
+      const client = new GrpcClient(`127.0.0.1:${port}`);
+      context.after(() => client.close());
+      const stream = client.bidirectional('test.Echo/Open');
+      await witness.until(() => witness.calls.length === 1);
+      witness.calls[0]?.setPaused(true);
+      for (let count = 0; count < 300; count++) stream.send(Buffer.alloc(10_000));
+      await client.unary('test.Echo/Echo', Buffer.alloc(1));
+      witness.calls[0]?.end(new EtcdError('NoLeader'));
+      await stream.until(() => stream.ending !== undefined, PATIENCE_MS);
+      assert.equal(stream.ending?.details, 'etcdserver: no leader');
     });
 
     it('is heard: metadata', async (context) => {
