@@ -8,6 +8,7 @@ import type { RpcMethod } from '../transport/index.js';
 import { enforceAccessLevels } from './access-levels.js';
 import { authMethods } from './auth.js';
 import { clusterMethods } from './cluster.js';
+import { Candidates } from './concurrency/candidates.js';
 import { concurrencyMethods } from './concurrency/index.js';
 import { findingsMethod } from './findings.js';
 import { healthMethods, ServingState } from './health.js';
@@ -52,6 +53,8 @@ export interface RpcDependencies {
 /** All gRPC methods of a member. */
 export interface RpcService {
   readonly methods: readonly RpcMethod[];
+  /** The calls of Lock and Campaign. */
+  readonly candidates: Pick<Candidates, 'stop' | 'hasPendingCalls'>;
 }
 
 export function createRpcService(
@@ -82,13 +85,14 @@ export function createRpcService(
     { ...DEFAULT_CLIENT_LIMITS, ...clientLimits },
     new LimitedLog({ clock, logger }),
   );
+  const candidates = new Candidates(server, limits);
   const methods = [
     ...kvMethods(server, headers, clock),
     ...watchMethods(server, headers, clock, limits.watches),
     ...leaseMethods(server, headers, server.leases.requests, server.scope, limits.leases),
     ...clusterMethods(server, headers),
     ...maintenanceMethods(server, headers, serving),
-    ...concurrencyMethods(server, headers, limits),
+    ...concurrencyMethods(server, candidates, headers, limits),
     ...authMethods(server, headers, limits.auth),
     ...inspectMethods(server, headers, auditLogPath),
     findingsMethod(server, findings),
@@ -101,6 +105,7 @@ export function createRpcService(
       (inner, wrap) => wrap?.(inner) ?? inner,
       methods,
     ),
+    candidates,
   };
 }
 

@@ -45,9 +45,9 @@ export async function createClientService(
   server: GuardedServer,
   config: Config,
   dependencies: ServeDependencies,
-): Promise<{ grpc: GrpcService; openGateway: OpenGateway }> {
+): Promise<{ grpc: GrpcService; openGateway: OpenGateway } & Pick<RpcService, 'candidates'>> {
   const { logger, clock, http } = dependencies;
-  const { methods } = observedMethods(server, config, dependencies);
+  const { methods, candidates } = observedMethods(server, config, dependencies);
   const maxReceiveBytes = config.maxRequestBytes + RECEIVE_MARGIN_BYTES;
   const certificatesNameUsers = config.clientTls.clientCertAuth;
   const memory = new MemoryBudget(DEFAULT_HTTP2_LIMITS.maxMemoryBytes);
@@ -73,10 +73,10 @@ export async function createClientService(
       grpcJs?.(options, methods) ??
       createHttp2Transport(options, methods, { logger, clock, memory, fairShare }),
     http: config.listenClientHttpUrls.length === 0 ? http.clients : undefined,
-    hasPendingCalls: () => http.hasPendingCalls,
+    hasPendingCalls: () => http.hasPendingCalls || candidates.hasPendingCalls,
     certificatesNameUsers,
   };
-  return { grpc, openGateway };
+  return { grpc, openGateway, candidates };
 }
 
 /** The methods with metrics, and with traces and an audit log if those are enabled. */

@@ -1,3 +1,4 @@
+import type { RpcService } from '../api/index.js';
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { acceptHold, type Clock, systemClock } from '../base/clock.js';
 import { withCause } from '../base/errors.js';
@@ -288,7 +289,11 @@ async function serve(
   void server.stopped.then(() => tracing?.stop());
   const serving = { logger: log, clock, http, findings, tracer: tracing?.tracer, writeAudit };
   checkKubeadmConfig(config, server.store, log);
-  await serveClients(config, server, sockets, { ...serving, webUi, clientTls });
+  const { candidates } = await serveClients(config, server, sockets, {
+    ...serving,
+    webUi,
+    clientTls,
+  });
   return {
     clientUrls: sockets.clients.served.map(servedUrl),
     pageUrls: sockets.webUi.served.map(webUiUrl),
@@ -306,7 +311,8 @@ async function serve(
       };
       log.info('closing etcd server', fields);
       await server.leadership.transferOnStop();
-      // 2. Finish the clients' calls, which needs the other members.
+      // 2. Finish the clients' calls, which needs the other members. So does deleting the keys of waiting locks.
+      candidates.stop();
       await sockets.clients.close();
       // 3. Back up the last writes, while the other members can still be reached.
       await backup?.stop();
@@ -329,9 +335,9 @@ async function serveClients(
   { clients, httpClients, webUi: uiListeners }: Sockets,
   dependencies: ServeDependencies &
     Pick<OpenedMember, 'clientTls'> & { readonly webUi: OpenWebUi | undefined },
-): Promise<void> {
+): Promise<Pick<RpcService, 'candidates'>> {
   const { logger, http, webUi } = dependencies;
-  const { grpc, openGateway } = await createClientService(server, config, dependencies);
+  const { grpc, openGateway, candidates } = await createClientService(server, config, dependencies);
   clients.serveGrpc(grpc);
   httpClients.serveHttp(http.clients);
   const uiAddresses = uiListeners.served;
@@ -351,6 +357,7 @@ async function serveClients(
       : 'serving client traffic insecurely; this is strongly discouraged!';
     logger.info(message, { traffic: 'grpc+http', address });
   }
+  return { candidates };
 }
 
 const webUiUrl = (address: ServedAddress): string => `${servedUrl(address)}/ui`;

@@ -24,7 +24,7 @@ export type {
 export { CONFIG_OPTIONS } from './options.js';
 export type { ClientCall, ProposalCallback } from './replication/proposals.js';
 export { KvorumServer } from './server.js';
-export { OUT_OF_SERVICE, type ServiceState } from './service-state.js';
+export { LEAVING_MS, OUT_OF_SERVICE, type ServiceState } from './service-state.js';
 export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { AlarmType } from './state/alarms.js';

@@ -98,11 +98,13 @@ export function createGrpcJsTransport(
         for (const { bytesRead, bytesWritten } of sockets) passedBytes += bytesRead + bytesWritten;
         return passedBytes !== before || hasPendingCalls();
       };
-      if (sockets.size > 0) {
+      // The calls may also be those of other connections, such as the JSON gateway's.
+      if (sockets.size > 0 || hasPendingCalls()) {
         await new Promise<void>((resolve) => {
           const options = { timeoutMs, hasPendingCalls: isBusy };
           const cancel = startDrainTimer(systemClock, options, resolve);
           onEmpty = () => {
+            if (hasPendingCalls()) return;
             cancel();
             resolve();
           };

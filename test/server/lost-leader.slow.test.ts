@@ -299,8 +299,8 @@ async function withHeldLock() {
   await cluster.settle(at(third).call(KV.methods.put, { key: HOLDER }));
   return {
     ...parts,
-    lock(machine: SimMachine, take = (): void => {}) {
-      const call = at(machine).open(Lock.methods.lock.path, { take, ended() {} }) ?? assert.fail();
+    lock(machine: SimMachine, take = (): void => {}, ended = (_reason: string): void => {}) {
+      const call = at(machine).open(Lock.methods.lock.path, { take, ended }) ?? assert.fail();
       call.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
       return call;
     },
@@ -329,6 +329,25 @@ test('a former leader does not delete the key of a Lock that its client has sinc
   await cluster.run(3000);
   assert.deepEqual(await keys(), ['lock/7']);
 });
+
+for (const getsEntries of [true, false]) {
+  test(`a member that leaves service ${getsEntries ? 'with' : 'without'} new entries answers a waiting Lock, and deletes its key`, async () => {
+    const { cluster, follower, lock, keys } = await withHeldLock();
+    const { memberId, raft, store } = serverOf(follower);
+    const endings: unknown[] = [];
+    lock(follower, undefined, (reason) =>
+      endings.push([reason, raft.service.phase, store.keyState('lock/7') === undefined]),
+    );
+    await cluster.run(100);
+    if (!getsEntries) {
+      cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
+    }
+    raft.service.set('leaving', 'slow');
+    await cluster.until(() => endings.length > 0);
+    assert.deepEqual(endings, [['etcdserver: server stopped', 'leaving', getsEntries]]);
+    assert.deepEqual(await keys(), ['lock/holder']);
+  });
+}
 
 test('the last of two Locks with one lease deletes their key, even if its own request was lost', async () => {
   const { cluster, leader, follower, cutOff, lock, keys } = await withHeldLock();

@@ -1,6 +1,7 @@
+import { EtcdError } from '../../base/errors.js';
 import type { MvccStore, WatchSink, WatchStream } from '../../mvcc/index.js';
 import { KeyValue } from '../../proto/generated/mvccpb.js';
-import type { KvorumServer } from '../../server/index.js';
+import { type KvorumServer, LEAVING_MS } from '../../server/index.js';
 import type { Limits } from '../limits/limits.js';
 import {
   CallerRequests,
@@ -58,6 +59,12 @@ interface WaitingCall {
 class CallerGoneError extends Error {}
 
 /**
+ * A member that leaves answers a call after the deletion of its key, because the client may try again elsewhere with the
+ * same lease. It waits only this long, so that the answer is sent before a member that is out of service hangs up.
+ */
+const TAKE_BACK_WAIT_MS = LEAVING_MS / 2;
+
+/**
  * Candidates for a lock or for leadership, with etcd's algorithm: each candidate has a key below the name,
  * and the key that was created first wins. A waiting candidate watches only the key right before its own.
  */
@@ -66,16 +73,45 @@ export class Candidates {
   readonly #deletions: KeyDeletions;
   readonly #keys = new Map<string, SharedKey>();
   readonly #limits: Limits;
+  /** For each call that waits for its turn, the function that ends the wait. */
+  readonly #waits = new Set<(error: Error) => void>();
+  #callCount = 0;
+  #takeBackCount = 0;
+  #isStopping = false;
 
   constructor(server: KvorumServer, limits: Limits) {
     this.#limits = limits;
     this.#server = server;
     this.#deletions = new KeyDeletions(server.store);
+    server.raft.service.onChange(() => this.#endWaitsIfLeaving());
+  }
+
+  /** The member is about to stop: calls that have to wait for their turn fail from now on, and their keys are deleted. */
+  stop(): void {
+    this.#isStopping = true;
+    this.#endWaitsIfLeaving();
+  }
+
+  /** Whether a member that leaves still has calls to answer, or keys to delete and a leader that could do it. */
+  get hasPendingCalls(): boolean {
+    if (!this.#isLeaving) return false;
+    return this.#callCount > 0 || (this.#takeBackCount > 0 && this.#server.hasRecentLeader);
+  }
+
+  get #isLeaving(): boolean {
+    return this.#isStopping || this.#server.raft.service.isOut;
+  }
+
+  #endWaitsIfLeaving(): void {
+    if (!this.#isLeaving) return;
+    const { service } = this.#server.raft;
+    const error = new EtcdError('Stopped', this.#isStopping ? undefined : service.reason);
+    for (const end of this.#waits) end(error);
   }
 
   /**
    * Resolves when it is the candidate's turn. `entered` is called before the wait starts. If the caller gives
-   * up, its key is deleted, so that other candidates do not wait for it.
+   * up or the member leaves, its key is deleted, so that other candidates do not wait for it.
    */
   async compete(
     request: CandidateRequest,
@@ -85,6 +121,7 @@ export class Candidates {
     const { waitingCalls, leases } = this.#limits;
     const sizeBytes = request.name.length + request.value.length;
     const end = withInnerErrors(() => waitingCalls.take(caller.client?.address ?? '', sizeBytes));
+    this.#callCount++;
     try {
       const requests = new CallerRequests(this.#server, caller, {
         get isOver() {
@@ -104,6 +141,7 @@ export class Candidates {
         return { candidate, revision };
       });
     } finally {
+      this.#callCount--;
       end();
     }
   }
@@ -120,9 +158,25 @@ export class Candidates {
     } finally {
       shared.calls--;
       if (shared.calls === 0) this.#keys.delete(key);
-      // If the deletion fails, the key disappears when its lease expires.
-      if (shared.calls === 0 && shared.isOwnKey) shared.takeBack?.().catch(() => {});
+      if (shared.calls === 0 && shared.isOwnKey) {
+        const deletion = this.#takeBack(shared);
+        if (this.#isLeaving) await this.#awaitBriefly(deletion);
+      }
     }
+  }
+
+  async #takeBack(shared: SharedKey): Promise<void> {
+    this.#takeBackCount++;
+    // If the deletion fails, the key disappears when its lease expires.
+    await shared.takeBack?.().catch(() => {});
+    this.#takeBackCount--;
+  }
+
+  async #awaitBriefly(deletion: Promise<void>): Promise<void> {
+    const { promise: timeout, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#server.scope.setTimeout(resolve, TAKE_BACK_WAIT_MS);
+    await Promise.race([deletion, timeout]);
+    cancel();
   }
 
   /** Resolves to the revision at which no other key is before the candidate's. */
@@ -150,22 +204,21 @@ export class Candidates {
     throw innerError(new Error('mutex: session is expired'));
   }
 
-  /** Resolves when the key is deleted after `revision`; rejects when the caller is gone. */
-  #deletionOf(key: string, revision: number, caller: Caller): Promise<void> {
-    let stop = (): void => {};
-    const deletion = new Promise<void>((resolve, reject) => {
-      const giveUp = (): void => reject(new CallerGoneError());
-      if (caller.isGone) {
-        giveUp();
-        return;
-      }
-      caller.whenGone = giveUp;
-      stop = this.#deletions.watch(key, revision, resolve);
-    });
-    return deletion.finally(() => {
+  /** Resolves when the key is deleted after `revision`; rejects when the caller is gone or the member leaves. */
+  async #deletionOf(key: string, revision: number, caller: Caller): Promise<void> {
+    if (caller.isGone) throw new CallerGoneError();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const stop = this.#deletions.watch(key, revision, resolve);
+    caller.whenGone = () => reject(new CallerGoneError());
+    this.#waits.add(reject);
+    this.#endWaitsIfLeaving();
+    try {
+      await promise;
+    } finally {
+      this.#waits.delete(reject);
       caller.whenGone = undefined;
       stop();
-    });
+    }
   }
 }
 

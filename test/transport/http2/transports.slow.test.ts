@@ -96,6 +96,13 @@ for (const [name, serve] of Object.entries(TRANSPORTS)) {
       assert.equal(stream.ending?.details, 'etcdserver: no leader');
     });
 
+    it('of another port, such as the gateway, gets its time when the transport drains', async (context) => {
+      const { transport } = await serve(context);
+      let pendingChecks = 3;
+      await transport.drain(1, () => --pendingChecks > 0);
+      assert.ok(pendingChecks <= 0);
+    });
+
     it('is heard: metadata', async (context) => {
       const { port } = await serve(context);
       const client = new GrpcClient(`127.0.0.1:${port}`);
