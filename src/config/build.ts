@@ -13,7 +13,7 @@ import type {
 } from './config.js';
 import { invalidConfig, startFailed } from './errors.js';
 import { resolveGates } from './feature-gates.js';
-import type { FlagValues } from './flags.js';
+import { FLAG_TABLE, type FlagValues } from './flags.js';
 import { initialRestoreConfig } from './initial-restore.js';
 import { parseLogRotation } from './log-rotation.js';
 import { rootPasswordFile } from './root-password.js';
@@ -170,6 +170,7 @@ export function buildConfig(values: FlagValues): Config {
     listenUiUrls: uiUrls(values),
     advertiseClientUrls: values['advertise-client-urls'].urls.map((url) => url.text),
     initialAdvertisePeerUrls: values['initial-advertise-peer-urls'].urls.map((url) => url.text),
+    guessedPeerUrls: [FLAG_TABLE['initial-advertise-peer-urls'].defaultText],
     initialCluster: values['initial-cluster'],
     initialClusterState: values['initial-cluster-state'] === 'existing' ? 'existing' : 'new',
     initialClusterToken: values['initial-cluster-token'],

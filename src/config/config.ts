@@ -116,6 +116,8 @@ export interface Config {
   readonly listenUiUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly initialAdvertisePeerUrls: readonly string[];
+  /** The peer URLs that the member has chosen because no setting names its own; otherwise empty. */
+  readonly guessedPeerUrls: readonly string[];
   /** `name=url,…` as given; {@link parseInitialCluster} parses it. Empty with discovery. */
   readonly initialCluster: string;
   /** Whether a member without data bootstraps a new cluster with the others or joins a running one. */

@@ -154,13 +154,19 @@ function start(
     notices.push(...judge(unmet, values, member.hasData));
     notices.push(...deprecations(given));
     notices.push(...notNeeded(flags));
+    const hasDefaultPeerUrl = isDefaultUrl(values, 'initial-advertise-peer-urls');
     notices.push(...applyDefaultHost(values, dependencies));
+    const guessedPeerUrls = hasDefaultPeerUrl ? guessedPeerUrlsOf(values) : [];
     followName(values);
     if (values['data-dir'] === '') {
       const fields = eventFields('default-setting', { 'data-dir': `${values.name}.etcd` });
       notices.push({ level: 'warn', message: "'data-dir' was empty; using default", fields });
     }
-    const config = { ...buildConfig(values), variables: memberVariables(values, environment) };
+    const config = {
+      ...buildConfig(values),
+      guessedPeerUrls,
+      variables: memberVariables(values, environment),
+    };
     return { action: 'start', config: Object.freeze(config), notices };
   } catch (error) {
     if (error instanceof StartError) error.notices = notices;
@@ -186,6 +192,23 @@ function followName(values: FlagValues): void {
   values['initial-cluster'] = peers.map((url) => `${name}=${url.text}`).join(',');
 }
 
+/** As in etcd, a setting that repeats the default counts as missing: sample configuration files do that. */
+function isDefaultUrl(
+  values: FlagValues,
+  flag: 'initial-advertise-peer-urls' | 'advertise-client-urls',
+): boolean {
+  const { urls } = values[flag];
+  return urls.length === 1 && urls[0]?.text === FLAG_TABLE[flag].defaultText;
+}
+
+/** For a member without `--initial-advertise-peer-urls`. Its machine's address is no guess if `--initial-cluster` names it. */
+function guessedPeerUrlsOf(values: FlagValues): string[] {
+  const urls = values['initial-advertise-peer-urls'].urls.map(({ text }) => text);
+  if (isDefaultUrl(values, 'initial-advertise-peer-urls')) return urls;
+  const listed = values['initial-cluster'].split(',');
+  return urls.filter((url) => !listed.includes(`${values.name}=${url}`));
+}
+
 /**
  * A member that listens on 0.0.0.0 but advertises the default localhost could not be reached from other
  * machines, so it advertises the machine's own address.
@@ -198,9 +221,7 @@ function applyDefaultHost(values: FlagValues, dependencies: LoadDependencies): N
   const notices: Notice[] = [];
   for (const [listening, advertised] of pairs) {
     const listen = values[listening].urls[0]?.host ?? '';
-    const current = values[advertised].urls;
-    const untouched = FLAG_TABLE[advertised].defaultText;
-    if (current.length !== 1 || current[0]?.text !== untouched) continue;
+    if (!isDefaultUrl(values, advertised)) continue;
     if (!/^0\.0\.0\.0:/.test(listen)) continue;
     const host = dependencies.detectDefaultHost();
     if (host === undefined) continue;

@@ -51,12 +51,9 @@ function listenForCallsMs({
   return lacksUrl ? LISTEN_ON_LOOPBACK_MS : 0;
 }
 
-/** Whether the advertised peer URL looks like a default: loopback, or what the configuration derives from 0.0.0.0. */
-function mayLackPeerUrl({ listenPeerUrls, initialAdvertisePeerUrls: advertised }: Config): boolean {
-  const port = /\/\/0\.0\.0\.0:(\d+)$/.exec(listenPeerUrls[0]?.text ?? '')?.[1];
-  const derivedPort = /^http:\/\/[\d.]+:(\d+)$/.exec(advertised.join())?.[1];
-  return advertised.every(isLocalUrl) || (port !== undefined && port === derivedPort);
-}
+/** A program may have replaced the guessed URLs of a loaded configuration with its own. */
+const mayLackPeerUrl = ({ initialAdvertisePeerUrls, guessedPeerUrls }: Config): boolean =>
+  initialAdvertisePeerUrls.every((url) => guessedPeerUrls.includes(url));
 
 /** The settings for src/server. */
 export function serverOptions(config: Config, logger: Logger): ServerOptions {

@@ -76,6 +76,7 @@ function advertised(config: Config, bound: BoundUrls, given: FlagValues): Partia
   return {
     advertiseClientUrls: chosen('advertise-client-urls', clients, bound.clientUrls),
     initialAdvertisePeerUrls: peerUrls,
+    ...(given['initial-advertise-peer-urls'] === undefined && { guessedPeerUrls: peerUrls }),
     initialCluster: isOwn ? clusterOf([{ name: config.name, peerUrls }]) : initialCluster,
   };
 }

@@ -66,7 +66,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
    * one; absent or 0: not at all.
    */
   readonly listenForCallsMs?: number;
-  /** The advertised peer URL may be a default, so its cluster may know this member by any name. */
+  /** No setting names the advertised peer URL, so its cluster may know this member by any name. */
   readonly mayLackPeerUrl?: boolean;
   /** The system has chosen the peer port, so a cluster that dials it means an earlier process. */
   readonly hasRandomPeerPort?: boolean;

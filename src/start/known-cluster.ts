@@ -86,6 +86,8 @@ export function withMembers(
 function isEvidence(call: Call, options: ServerOptions): boolean {
   const { initialMembers } = options;
   const { clusterId, memberId } = initialClusterOf(options);
+  // An id is a hash of the member's URLs, so it also shows whom the caller means if a proxy has changed the Host.
+  if (call.to !== memberId && !isDialed(call, options)) return false;
   if (call.clusterId === clusterId) {
     // The caller has another member id for this address, so this member was replaced at some time.
     if (call.to !== undefined && call.to !== memberId) return true;
@@ -119,35 +121,44 @@ function hasHost(urls: readonly string[], host: string): boolean {
   return urls.some((url) => endings.some((ending) => url.toLowerCase().endsWith(ending)));
 }
 
+type OwnUrlOptions = Pick<ServerOptions, 'name' | 'advertisePeerUrls' | 'initialMembers'>;
+
+/** `--initial-cluster` may have another name for the advertised address. */
+const ownUrlsOf = ({ name, advertisePeerUrls, initialMembers }: OwnUrlOptions): string[] => [
+  ...advertisePeerUrls,
+  ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
+];
+
+const withoutLocalhost = (text: string): string => text.replace(/localhost|\[::1\]/i, '127.0.0.1');
+
+/** A join compares addresses, so `localhost` may stand for 127.0.0.1. */
+function isOwnHost(host: string, options: OwnUrlOptions): boolean {
+  const own = ownUrlsOf(options);
+  return hasHost(own, host) || hasHost(own.map(withoutLocalhost), withoutLocalhost(host));
+}
+
 /**
- * Whether the caller has dialed our own host name. A stale DNS entry may send another cluster's calls here.
+ * Whether the caller has dialed our own host name. A stale DNS entry may send calls for another member here.
  * A member without a peer URL of its own does not know its name, so any may be the right one.
  */
 export const isDialed = (
   { host }: Pick<Call, 'host'>,
-  options: Pick<ServerOptions, 'mayLackPeerUrl' | 'advertisePeerUrls'>,
-): boolean => options.mayLackPeerUrl === true || hasHost(options.advertisePeerUrls, host);
-
-const withoutLocalhost = (text: string): string => text.replace(/localhost|\[::1\]/i, '127.0.0.1');
+  options: OwnUrlOptions & Pick<ServerOptions, 'mayLackPeerUrl'>,
+): boolean => options.mayLackPeerUrl === true || isOwnHost(host, options);
 
 /** Undefined if this member can find itself in the list of that cluster. */
 export function findUnadvertised(
   { host, clusterId, members }: KnownCluster,
-  {
-    name,
-    advertisePeerUrls: advertised,
-    initialMembers,
-  }: Pick<ServerOptions, 'name' | 'advertisePeerUrls' | 'initialMembers'>,
+  options: OwnUrlOptions,
 ): UnadvertisedAddress | undefined {
-  const own = [
-    ...advertised,
-    ...(initialMembers.find((each) => each.name === name)?.peerUrls ?? []),
-  ];
-  if (!host || !own.every(isLocalUrl) || hasHost(own, host)) return undefined;
-  // A join compares addresses, so `localhost` may stand for 127.0.0.1.
-  if (hasHost(own.map(withoutLocalhost), withoutLocalhost(host))) return undefined;
+  if (!host || !ownUrlsOf(options).every(isLocalUrl) || isOwnHost(host, options)) return undefined;
   const callerUrls = members.flatMap(({ peerUrls }) => peerUrls);
-  return { host, advertised, clusterId: formatId(clusterId), callerUrls };
+  return {
+    host,
+    advertised: options.advertisePeerUrls,
+    clusterId: formatId(clusterId),
+    callerUrls,
+  };
 }
 
 export function rememberCluster(
@@ -166,8 +177,9 @@ export function rememberCluster(
 }
 
 /**
- * Undefined if nothing is stored, or if the operator has chosen a new token since. An unreadable
- * file counts as the cluster of the flags, so all its initial members must answer.
+ * Undefined if nothing is stored, or if the operator has since chosen a new token, or a peer URL
+ * that the other cluster has not dialed. An unreadable file counts as the cluster of the flags, so
+ * all its initial members must answer.
  */
 export async function recallCluster({
   options,
@@ -188,6 +200,8 @@ export async function recallCluster({
     if (clusterId === undefined) return unreadable;
     const timeline = typeof json.timeline === 'string' ? json.timeline : undefined;
     const host = typeof json.host === 'string' ? json.host : undefined;
+    const isForeign = clusterId !== unreadable.clusterId;
+    if (isForeign && host !== undefined && !isDialed({ host }, options)) return undefined;
     return json.token === options.initialClusterToken
       ? { clusterId, timeline, host, members }
       : undefined;

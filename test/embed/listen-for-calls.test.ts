@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
+import { loadConfig, systemDependencies } from '../../src/config/load.js';
 import { serverOptions } from '../../src/embed/server-options.js';
+import { initialClusterOf } from '../../src/server/state/initial-cluster.js';
+import { withCalls } from '../../src/start/known-cluster.js';
 import { loadForFirstStart } from '../config/first-start.js';
 
 const ON_LOOPBACK = 'http://127.0.0.1:12380';
@@ -29,3 +32,45 @@ for (const [listen, advertise, expectedMs] of [
     assert.equal(serverOptions(loaded.config, silentLogger).listenForCallsMs, expectedMs);
   });
 }
+
+const EVERYWHERE = '--listen-peer-urls=http://0.0.0.0:2380';
+const MACHINE = 'http://10.0.0.4:2380';
+const TOLD = `--initial-advertise-peer-urls=${MACHINE}`;
+const CALL = { clusterId: 1n, from: 2n, to: 3n, peerUrls: ['http://10.0.0.9:2380'] };
+
+async function optionsOf(flags: readonly string[]) {
+  const machine = {
+    ...systemDependencies,
+    hasLog: () => false,
+    detectDefaultHost: () => '10.0.0.4',
+  };
+  const loaded = await loadConfig(flags, {}, machine);
+  assert.ok('config' in loaded);
+  return serverOptions(loaded.config, silentLogger);
+}
+
+for (const [flags, host, counts] of [
+  [[], 'stale:2380', true],
+  [[EVERYWHERE], 'stale:2380', true],
+  [[EVERYWHERE, '--name=a'], 'stale:2380', true],
+  [[EVERYWHERE, '--initial-advertise-peer-urls=http://localhost:2380'], 'stale:2380', true],
+  [[EVERYWHERE, TOLD], 'stale:2380', false],
+  [[EVERYWHERE, TOLD], '10.0.0.4:2380', true],
+  [[EVERYWHERE, `--initial-cluster=default=${MACHINE}`], 'stale:2380', false],
+  [[EVERYWHERE, TOLD, '--initial-cluster=default=http://alias:2380'], 'alias:2380', true],
+  [[EVERYWHERE, '--initial-advertise-peer-urls=http://127.0.0.1:2380'], 'stale:2380', false],
+  [[EVERYWHERE, '--initial-advertise-peer-urls=http://127.0.0.1:2380'], 'localhost:2380', true],
+] as const) {
+  test(`with "${flags.join(' ')}", a call to ${host} ${counts ? 'counts' : 'does not count'}`, async () => {
+    const known = withCalls(undefined, [{ ...CALL, host }], await optionsOf(flags));
+    assert.equal(known !== undefined, counts);
+  });
+}
+
+test('a call of its own cluster under a foreign name counts only if it has the id of this member', async () => {
+  const options = await optionsOf([EVERYWHERE, TOLD, `--initial-cluster=default=${MACHINE}`]);
+  const { clusterId, memberId } = initialClusterOf(options);
+  const counts = (to: bigint): boolean =>
+    withCalls(undefined, [{ ...CALL, clusterId, to, host: 'stale:2380' }], options) !== undefined;
+  assert.deepEqual([counts(3n), counts(memberId)], [false, true]);
+});

@@ -101,6 +101,19 @@ test('it stays out while its cluster is silent, until it gets a new token', asyn
   assert.deepEqual(await cluster.keysAt(b), []);
 });
 
+test('it forgets the cluster that has dialed it when it is told another peer URL', async () => {
+  const cluster = await withJoiner({ ...WITHOUT_SETTINGS, listenForCallsMs: 1500 });
+  const { b } = cluster;
+  await add(cluster);
+  await assertStayOut(cluster, b);
+  const peerUrls = ['http://10.0.0.4:2380'];
+  const initialMembers = [{ name: 'b', peerUrls }];
+  b.configure({ mayLackPeerUrl: false, advertisePeerUrls: peerUrls, initialMembers });
+  await start(cluster, b);
+  await cluster.run(5000);
+  assert.deepEqual(await cluster.keysAt(b), []);
+});
+
 for (const walDir of ['', '/wal']) {
   test(`a late call ends an unused cluster of one, with --wal-dir=${walDir}`, async () => {
     const cluster = await withJoiner({ ...WITHOUT_SETTINGS, walDir });

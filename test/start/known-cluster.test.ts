@@ -2,6 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findUnadvertised, isDialed } from '../../src/start/known-cluster.js';
 
+const told = (advertisePeerUrls: string[]) => ({
+  name: 'a',
+  advertisePeerUrls,
+  initialMembers: [],
+});
+
 function isRefused(url: string, host: string): boolean {
   const options = { name: 'a', advertisePeerUrls: [url], initialMembers: [] };
   return findUnadvertised({ clusterId: 1n, host, members: [] }, options) !== undefined;
@@ -19,16 +25,15 @@ test('a call over a Unix socket, whose Host is localhost, proves no missing sett
 
 test('a call over a Unix socket counts at a member that also has another peer URL', () => {
   const advertisePeerUrls = ['unix://a:2380', 'http://a.example:2380'];
-  assert.ok(isDialed({ host: 'localhost' }, { advertisePeerUrls }));
-  assert.ok(isDialed({ host: 'a:2380' }, { advertisePeerUrls }));
-  assert.ok(!isDialed({ host: 'localhost' }, { advertisePeerUrls: advertisePeerUrls.slice(1) }));
+  assert.ok(isDialed({ host: 'localhost' }, told(advertisePeerUrls)));
+  assert.ok(isDialed({ host: 'a:2380' }, told(advertisePeerUrls)));
+  assert.ok(!isDialed({ host: 'localhost' }, told(advertisePeerUrls.slice(1))));
 });
 
 test('a Host without a port stands for port 80 or 443', () => {
   assert.ok(!isRefused('http://127.0.0.1:80', '127.0.0.1'));
   assert.ok(isRefused('http://localhost:2380', '10.0.0.4'));
-  const isDialedAt = (url: string): boolean =>
-    isDialed({ host: '10.0.0.4' }, { advertisePeerUrls: [url] });
+  const isDialedAt = (url: string): boolean => isDialed({ host: '10.0.0.4' }, told([url]));
   assert.ok(isDialedAt('http://10.0.0.4:80'));
   assert.ok(isDialedAt('https://10.0.0.4:443'));
   assert.ok(!isDialedAt('http://10.0.0.4:2380'));
