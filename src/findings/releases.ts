@@ -58,7 +58,6 @@ export class Releases {
     const { queries } = this.#server;
     const version = await queries.fact(urls, 'version');
     if (version !== undefined) return `kvorum ${version}`;
-    if ((await queries.fact(urls, 'hasHadLeader')) !== undefined) return 'kvorum 0.1.0 or 0.2.0';
     return `etcd ${(await Promise.any(urls.map((url) => queries.version(url)))).server}`;
   }
 }

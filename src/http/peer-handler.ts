@@ -12,7 +12,6 @@ import {
   encodeFacts,
   encodeStanding,
   encodeStateOffer,
-  FACT_VIEWS,
   LINK_PATH,
   linkTestAnswer,
   type MemberFacts,
@@ -86,9 +85,6 @@ const MAX_CALLERS = 16;
 const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 const MAX_ID = 0xffff_ffff_ffff_ffffn;
 
-type View = Exclude<keyof typeof FACT_VIEWS, typeof STANDING_PATH>;
-const isView = (route: PeerRoute): route is View => route in FACT_VIEWS && route !== STANDING_PATH;
-
 /** Handles requests of other members. `PEER_ROUTES` says who may make each. */
 export function createPeerHandler(server: PeerSource, services: PeerServices): RequestListener {
   const clusterId = server.clusterId.toString(16);
@@ -96,8 +92,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
   const raft: Answer = (request, response) => {
     if (!services.raft(request, response)) answerNotFound(request, response);
   };
-  const viewOf = (route: View) => kvorumAnswerer(() => FACT_VIEWS[route].write(services.facts()));
-  const answers: Record<Exclude<PeerRoute, View>, Answer> = {
+  const answers: Record<PeerRoute, Answer> = {
     '/raft': raft,
     '/raft/probing': raft,
     '/raft/snapshot': raft,
@@ -108,6 +103,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/members/hashkv': hashAnswerer(services, clusterId),
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
+    '/kvorum/has-had-leader': kvorumAnswerer(() => String(services.facts().hasHadLeader)),
     '/kvorum/room': kvorumAnswerer(({ url = '' }) =>
       JSON.stringify(services.room(url.endsWith(ASK_BACK))),
     ),
@@ -134,7 +130,6 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     const path = (request.url ?? '/').replace(/[?#].*$/, '');
     const route = peerRouteOf(path);
     if (route === undefined) answerNotFound(request, response);
-    else if (isView(route)) viewOf(route)(request, response, path);
     else answers[route](request, response, path);
   };
 }

@@ -9,7 +9,7 @@ import { PeerRequestError } from './errors.js';
 import { headerText, parseId } from './headers.js';
 import { integerField, objectFields, parseJson, stringList } from './json.js';
 import { LINK_PATH, linkTestBody } from './link-test.js';
-import { FACT_DECODERS, FACT_VIEWS, type FactName, type MemberFacts } from './member-facts.js';
+import { FACT_DECODERS, type FactName, type MemberFacts } from './member-facts.js';
 import type { PeerNetwork, PeerRequests } from './network.js';
 import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
@@ -127,8 +127,8 @@ export class ClusterQueries {
   }
 
   /**
-   * A fact about a member, from the first of its URLs that answers. Undefined if the member does not report it:
-   * it is an etcd or a kvorum from before this fact was added. Rejects if no URL answers.
+   * A fact about a member, from the first of its URLs that answers. Undefined if the member does not report it,
+   * as an etcd. Rejects if no URL answers.
    */
   fact<Name extends FactName>(
     urls: readonly string[],
@@ -137,7 +137,7 @@ export class ClusterQueries {
     const ask = async (url: string): Promise<MemberFacts[Name] | undefined> => {
       const text = await this.#getIfKnown(url, '/kvorum/member');
       const json = objectFields(parseJson(text ?? '{}')).get(name);
-      return json === undefined ? await this.#view(url, name) : FACT_DECODERS[name](json);
+      return json === undefined ? undefined : FACT_DECODERS[name](json);
     };
     return Promise.any(urls.map(ask)).catch((all: AggregateError) =>
       Promise.reject(all.errors[0] ?? all),
@@ -166,24 +166,16 @@ export class ClusterQueries {
     return await Promise.any(urls.map(ask));
   }
 
-  /** Like {@link fact}, but in one request to a member of any version. */
-  hasHadLeader(url: string): Promise<boolean | undefined> {
-    return this.#view(url, 'hasHadLeader');
+  /** Like {@link fact}, for one URL. */
+  async hasHadLeader(url: string): Promise<boolean | undefined> {
+    const text = await this.#getIfKnown(url, '/kvorum/has-had-leader');
+    return text === undefined ? undefined : FACT_DECODERS.hasHadLeader(parseJson(text));
   }
 
   /** Like {@link fact}. This is the only fact that a member without data reports. */
-  standing(url: string, question: StandingQuestion = {}): Promise<Standing | undefined> {
-    return this.#view(url, 'standing', questionHeaders(question));
-  }
-
-  async #view<Name extends FactName>(
-    url: string,
-    name: Name,
-    headers: Readonly<Record<string, string>> = {},
-  ): Promise<MemberFacts[Name] | undefined> {
-    const [path, view] = Object.entries(FACT_VIEWS).find(([, { fact }]) => fact === name) ?? [];
-    const text = path && (await this.#getIfKnown(url, path, headers));
-    return text === undefined ? undefined : FACT_DECODERS[name](view?.read(text));
+  async standing(url: string, question: StandingQuestion = {}): Promise<Standing | undefined> {
+    const text = await this.#getIfKnown(url, '/kvorum/standing', questionHeaders(question));
+    return text === undefined ? undefined : FACT_DECODERS.standing(parseJson(text));
   }
 
   async #getIfKnown(

@@ -41,7 +41,7 @@ export function introduction(
 export const labelHeader = (label: TimelineLabel | undefined): Record<string, string> =>
   label ? { 'X-Kvorum-Timeline': formatLabel(label) } : {};
 
-/** Undefined if an etcd or a kvorum up to early 0.3.0 has sent the headers. */
+/** Undefined if an etcd has sent the headers. */
 export const timelineHeaderOf = (headers: IncomingHttpHeaders): TimelineLabel | undefined =>
   parseLabel(headerText(headers, 'x-kvorum-timeline'));
 

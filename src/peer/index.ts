@@ -16,7 +16,6 @@ export { callOf, parseId } from './headers.js';
 export { LINK_PATH, linkTestAnswer } from './link-test.js';
 export {
   encodeFacts,
-  FACT_VIEWS,
   type MemberFacts,
   type SharedSettings,
   type StorePosition,

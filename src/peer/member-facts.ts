@@ -1,7 +1,7 @@
 /** What a kvorum reports about itself at `GET /kvorum/member`, in JSON with ids in hexadecimal. */
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
-import { objectFields, parseJson, stringList } from './json.js';
+import { objectFields, stringList } from './json.js';
 import { decodeStanding, encodeStanding, type Standing } from './standing.js';
 
 export interface MemberFacts {
@@ -79,53 +79,6 @@ export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts
   settings: (json) =>
     Object.fromEntries([...objectFields(json)].map(([flag, text]) => [flag, like('', text)])),
 };
-
-/** A route that reports one fact. kvorum 0.1 has only these. */
-interface FactView {
-  readonly fact: FactName;
-  readonly write: (facts: MemberFacts) => string;
-  /** Gives what `/kvorum/member` would have. */
-  readonly read: (text: string) => unknown;
-}
-
-export const FACT_VIEWS = {
-  '/kvorum/standing': { ...jsonView('standing'), write: (facts) => encodeStanding(facts.standing) },
-  '/kvorum/has-had-leader': jsonView('hasHadLeader'),
-  '/kvorum/leader-priority': jsonView('leaderPriority'),
-  '/kvorum/reachable-members': jsonView('reachable'),
-  '/kvorum/store-traits': queryView('store', {
-    dataFormat: 'data-format',
-    comparesHashes: 'compares-hashes',
-  }),
-  '/kvorum/has-witness': queryView('witness', {
-    appliedIndex: 'applied',
-    lineage: 'lineage',
-    epoch: 'epoch',
-    isTroubled: 'troubled',
-  }),
-} satisfies Record<string, FactView>;
-
-function jsonView(fact: FactName): FactView {
-  return { fact, write: (facts) => toJson(facts[fact]), read: parseJson };
-}
-
-/** A query string, in which the fields have these `keys`; empty for null. */
-function queryView(fact: 'store' | 'witness', keys: Record<string, string>): FactView {
-  return {
-    fact,
-    write: (facts) =>
-      Object.entries(facts[fact] ?? {})
-        .map(([field, value]) => `${keys[field]}=${value}`)
-        .join('&'),
-    read(text) {
-      if (text === '') return null;
-      const query = new URLSearchParams(text);
-      const value = (key: string): unknown =>
-        key === 'lineage' ? query.get(key) : parseJson(query.get(key) ?? '');
-      return Object.fromEntries(Object.entries(keys).map(([field, key]) => [field, value(key)]));
-    },
-  };
-}
 
 function toJson(value: unknown): string {
   return JSON.stringify(value, (_, each) => (typeof each === 'bigint' ? each.toString(16) : each));

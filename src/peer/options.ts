@@ -81,7 +81,7 @@ export interface PeerHandlers {
 
   /**
    * What another member has said about its timeline, before its messages are received; undefined if
-   * it is an etcd or a kvorum up to early 0.3.0. `peerUrls` is empty if this member has dialed it.
+   * it is an etcd. `peerUrls` is empty if this member has dialed it.
    */
   introduced?(id: NodeId, label: TimelineLabel | undefined, peerUrls: readonly string[]): void;
 
@@ -138,6 +138,6 @@ export interface Call {
   readonly to: NodeId | undefined;
   /** The host and port that it has dialed. */
   readonly host: string;
-  /** Undefined if it is an etcd or a kvorum up to early 0.3.0. */
+  /** Undefined if it is an etcd. */
   readonly timeline?: TimelineLabel | undefined;
 }

@@ -106,7 +106,7 @@ export class RequestHandler {
   }
 
   /**
-   * The members that may have sent a probe. etcd and kvorum up to 0.5.0 do not name themselves in it, so the address
+   * The members that may have sent a probe. An etcd does not name itself in it, so the address
    * decides. A probe from an unknown address may be from any member.
    */
   #possibleSenders(probe: IncomingMessage): readonly Peer[] {

@@ -11,14 +11,10 @@ export interface RoomReport {
   readonly appliedIndex: number;
   /** The largest snapshot that it has room for. */
   readonly snapshotBytes: number;
-  /** kvorum 0.4 does not say, and never is. */
   readonly isOutOfService: boolean;
   /** It is out of service, but not for lack of room. */
   readonly isSlow: boolean;
-  /**
-   * The cause for which it is out of service. kvorum 0.5 names none: there, `isSlow` always means a
-   * slow disk.
-   */
+  /** The cause for which it is out of service. */
   readonly cause?: string | undefined;
   /** It leads, and refuses puts although it cannot log the alarm. */
   readonly refusesPuts: boolean;

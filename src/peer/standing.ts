@@ -30,15 +30,15 @@ export interface Standing {
   };
   /** A random value, by which a starting member notices that it has dialed itself. */
   readonly caller?: string;
-  /** Some of its committed entries, in their order. kvorum 0.2 has them only with a move. */
+  /** Some of its committed entries, in their order. */
   readonly landmarks?: readonly CommittedEntry[];
-  /** The timeline record that this member has committed; null if it has none. Undefined if it has no data, and up to early 0.3.0. */
+  /** The timeline record that this member has committed; null if it has none. Undefined if it has no data. */
   readonly timeline?: Timeline | null;
   /** The ids of the timelines in this member's log entries that may not be committed yet. */
   readonly loggedTimelines?: readonly string[];
   /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;
-  /** Undefined while it starts, and before 0.3.0. The name is fixed by the JSON; it does not mean the history of keys. */
+  /** Undefined while it starts. The name is fixed by the JSON; it does not mean the history of keys. */
   readonly history?: RunningReport;
 }
 
@@ -62,15 +62,13 @@ export interface RunningReport {
   readonly hasRemovedAsker: boolean;
   /** Its applied index, if the asking member has not served up to that index; otherwise 0. */
   readonly askerUnusedIndex: number;
-  /** Its clock, for a removed asker: 0.3.0 obeys a forced start only if it can tell when that was. */
-  readonly unixMs?: number;
   /** It does not campaign, because another member has committed entries that it lacks. */
   readonly isHeldBack: boolean;
   /** `kvorum resize` has asked for more members than it was started with. */
   readonly isGrown?: boolean;
 }
 
-/** What a member with data adds to the question. It is sent in headers, which other versions ignore. */
+/** What a member with data adds to the question. It is sent in headers, which an etcd ignores. */
 export interface StandingQuestion {
   /** Identifies the asking member. A member without data treats this like any other {@link Call}. */
   readonly asker?: Pick<Call, 'clusterId' | 'from' | 'peerUrls' | 'timeline'> | undefined;

@@ -92,7 +92,7 @@ export function encodeStateOffer({ confState, v2Store, ...rest }: StateOffer): B
 
 /**
  * Fetches the state of the member at `url`. The pieces are requested as they are read.
- * @throws PeerRequestError (404 from an etcd or the first builds of 0.1.0), or the system's error
+ * @throws PeerRequestError (404 from an etcd), or the system's error
  */
 export async function fetchState(
   { queries, clock }: { readonly queries: Pick<ClusterQueries, 'exchange'>; readonly clock: Clock },

@@ -1,4 +1,3 @@
-import type { Clock } from '../base/clock.js';
 import type { Standing, StandingQuestion } from '../peer/index.js';
 import { NO_NODE } from '../raft/index.js';
 import type { ServerOptions } from '../server/options.js';
@@ -11,7 +10,6 @@ import { hasHadLeader } from './raft-log.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
 export interface StandingAnswersDependencies {
-  readonly scope: Clock;
   readonly guard: Pick<TimelineGuard, 'introduced' | 'known'>;
   readonly hold: Pick<CampaignHold, 'lacked'>;
   readonly driver: Pick<
@@ -41,7 +39,7 @@ export class StandingAnswers {
   async answer({ asker, index }: StandingQuestion): Promise<Standing> {
     if (asker !== undefined) this.#noteStranger(asker);
     const asked = index === undefined ? [] : await readLandmark(this.#data, index);
-    const { driver, scope, hold } = this.#dependencies;
+    const { driver, hold } = this.#dependencies;
     const { standing } = this;
     const { landmarks = [] } = standing;
     const leads = { term: driver.term, index: Math.max(driver.lastIndex, driver.committedIndex) };
@@ -60,7 +58,6 @@ export class StandingAnswers {
         leader: driver.leader === NO_NODE ? leaderBefore : 'now',
         askerUnusedIndex: isAskerUnused ? backend.consistentIndex : 0,
         hasRemovedAsker,
-        ...(hasRemovedAsker && { unixMs: Math.floor(scope.unixMs()) }),
         isHeldBack: hold.lacked !== undefined,
         isGrown: (cluster.loggedSize?.size ?? 0) > this.#options.initialMembers.length,
       },

@@ -162,8 +162,6 @@ function randomSplit(dice: Dice) {
       member(id, met.map(({ ids }) => ids).join(''), {
         ...side,
         ...(side.leaderId === '' && leaderless(id, dice.below(9))),
-        // kvorum 0.3 does not report its own URLs.
-        ...(dice.once(3) && { peerUrls: [] }),
         others,
       }),
     );

@@ -120,31 +120,16 @@ describe('The peer port', () => {
     assert.equal(headers['x-etcd-cluster-id'], undefined);
   });
 
-  it('tells whoever wants to lead instead of it what matters for that', async (t) => {
-    const ask = await listen(t, createServices());
-    assert.equal((await ask('GET', '/kvorum/leader-priority')).text, '3');
-    const reachable = await ask('GET', '/kvorum/reachable-members');
-    assert.equal(reachable.text, '["8e9e05c52164694d","1"]');
-  });
-
   it('tells an initial member whether there has been a leader', async (t) => {
     const ask = await listen(t, createServices());
     assert.equal((await ask('GET', '/kvorum/has-had-leader')).text, 'true');
   });
 
-  it('tells all facts at once, and those of store and witness as kvorum 0.1 reads them', async (t) => {
+  it('tells all facts at once', async (t) => {
     const ask = await listen(t, createServices());
     assert.deepEqual(
       Object.keys(JSON.parse((await ask('GET', '/kvorum/member')).text)),
       Object.keys(FACTS),
-    );
-    assert.equal(
-      (await ask('GET', '/kvorum/store-traits')).text,
-      'data-format=1&compares-hashes=false',
-    );
-    assert.equal(
-      (await ask('GET', '/kvorum/has-witness')).text,
-      'applied=9&lineage=12e4&epoch=7&troubled=false',
     );
   });
 

@@ -8,7 +8,6 @@ import { orderAppends } from '../../src/peer/inbox.js';
 import {
   ClusterQueries,
   encodeFacts,
-  FACT_VIEWS,
   HttpPeerNetwork,
   type MemberFacts,
   NodePeerConnector,
@@ -189,7 +188,7 @@ describe('cluster queries', { timeout: 20_000 }, () => {
     assert.ok(members.every((member) => member.peerUrls.length === 1));
   });
 
-  test('a member tells all facts, a kvorum 0.1 those that have a route, and an etcd none', async (t) => {
+  test('a member tells all facts, and an etcd none', async (t) => {
     const toldBy = async (
       routes: Record<string, { write(facts: MemberFacts): string }>,
       facts: MemberFacts,
@@ -208,19 +207,7 @@ describe('cluster queries', { timeout: 20_000 }, () => {
       FACTS,
       { ...FACTS, witness: null, position: null, leader: 0n, followers: null },
     ]) {
-      const {
-        id: _i,
-        version: _v,
-        position: _p,
-        promoting: _r,
-        uiUrls: _u,
-        settings: _s,
-        leader: _l,
-        followers: _f,
-        ...old
-      } = facts;
       assert.deepEqual(await toldBy({ '/kvorum/member': { write: encodeFacts } }, facts), facts);
-      assert.deepEqual(await toldBy(FACT_VIEWS, facts), old);
     }
     assert.deepEqual(await toldBy({}, FACTS), {});
   });

@@ -9,7 +9,7 @@ const MAX_OBJECT_LENGTH = 128 * 1024 * 1024;
 const MAX_DEPTH = 8;
 /** More than the first line of an export. */
 const HEAD_BYTES = 128;
-/** etcd's etcdctl, and kvorum 0.2, ask for the password on standard output. */
+/** etcd's etcdctl asks for the password on standard output. */
 const PROMPT = /^Password: /;
 
 export interface JsonObject {

@@ -48,7 +48,7 @@ export class LeaderLink {
     this.#dependencies = dependencies;
   }
 
-  /** False if the leader has refused a batch: it is an etcd, or a kvorum without that route. */
+  /** False if the leader has refused a batch: it is an etcd. */
   get takesBatches(): boolean {
     return this.#takesBatches;
   }

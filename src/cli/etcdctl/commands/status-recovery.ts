@@ -31,7 +31,7 @@ export function recoveryOf(
   if (own?.logEnd === undefined) return undefined;
   const hasNoQuorum = has(report, ['no_quorum']);
   if (!hasNoQuorum && own.lacksEntriesOf === '') return undefined;
-  // An etcd or a kvorum before 0.3.0 reports no position, only whether it has a leader.
+  // An etcd reports no position, only whether it has a leader.
   if (reports.some((each) => !each.position && !has(each, LEADERLESS))) return undefined;
   const answers = reports.flatMap(({ position }) =>
     position && countsFor(own, position) ? position : [],

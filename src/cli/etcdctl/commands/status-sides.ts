@@ -24,17 +24,9 @@ export function isMetAs(observer: Answer, met: OtherMember, answer: Answer): boo
   return isCalledSo && ignores(observer, answer);
 }
 
-/** kvorum 0.3 does not report its URLs, and nothing else identifies a member that `observer` does not list. */
-const mayBeMetAs = (observer: Answer, met: OtherMember, answer: Answer): boolean =>
-  answer.peerUrls.length === 0 &&
-  met.name === '' &&
-  !lists(observer, answer) &&
-  lists(answer, observer) &&
-  met.timeline?.id === answer.timeline?.id;
-
 const hasMet = (one: Answer, other: Answer): boolean =>
   (one.clusterId === other.clusterId && ignores(one, other)) ||
-  one.others.some((met) => isMetAs(one, met, other) || mayBeMetAs(one, met, other));
+  one.others.some((met) => isMetAs(one, met, other));
 
 /** Often only one of the two can see that their logs differ. */
 const haveMet = (one: Answer, other: Answer): boolean => hasMet(one, other) || hasMet(other, one);

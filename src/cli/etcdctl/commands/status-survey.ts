@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { asError } from '../../../base/errors.js';
 import { escapeInvisible } from '../../../base/invisible.js';
-import { type Finding, listOf, lowQuota, withUsableAdvice } from '../../../findings/catalog.js';
+import { type Finding, listOf, lowQuota } from '../../../findings/catalog.js';
 import {
   Cluster,
   Maintenance,
@@ -222,7 +222,7 @@ export class Survey {
     ]);
     const named = { ...known, name, backup, release: self?.release || undefined };
     if (!(told instanceof Error)) return { ...told, ...named };
-    if (isUnknownMethod(told)) return { ...named, ...infer(status, known.witness, backup) };
+    if (isUnknownMethod(told)) return { ...named, ...infer(status) };
     return { ...named, ...(await this.#byHttp(endpoint, told.message)) };
   }
 
@@ -271,15 +271,10 @@ function listOfAbsent(answers: readonly Told[]): MemberList {
 
 /** Adds what to do. `isCluster`: all members were asked. */
 export function withSteps(
-  answers: readonly EndpointReport[],
+  reports: readonly EndpointReport[],
   members: readonly NamedMember[],
   isCluster: boolean,
 ): EndpointReport[] {
-  // A kvorum up to early 0.3.0 gives the same advice with and without a quorum.
-  const reports = answers.map((report) => ({
-    ...report,
-    findings: withUsableAdvice(report.findings),
-  }));
   const sides = sidesOf(reports, members);
   return reports.map((report) => {
     const side = sides.find((each) => each.some((answer) => answer.report === report));
@@ -307,20 +302,14 @@ function causeOf({ message }: Error, { lastFailure }: Connection): string {
 const nameInPosition = (report: EndpointReport): string | undefined =>
   report.position?.members.find(({ id }) => id === memberIdOf(report))?.name;
 
-/** What can be found out about an etcd or kvorum 0.1.0, which report no findings. */
-function infer(status: StatusResponse, witness = '', backup = ''): Told {
+/** What can be found out about an etcd, which reports no findings. */
+function infer(status: StatusResponse): Told {
   const alarm = (name: string) => status.errors.find((error) => error.includes(name));
-  const inState = (state: string) => witness.startsWith(`${state}:`) && '';
   const findings = listOf({
     no_leader: status.leader === 0n && '',
     store_full: alarm('NOSPACE'),
     data_corrupt: alarm('CORRUPT'),
     quota_low: lowQuota(status.dbSize, status.dbSizeQuota),
-    witness_alone: inState('alone'),
-    witness_behind: inState('behind'),
-    witness_unusable: inState('unusable'),
-    backup_failing: /cannot be used: (.*)/.exec(backup)?.[1],
-    backup_damaged: /cannot be restored: (.*)/.exec(backup)?.[1],
   });
   const verdict = 'this server lists no findings itself; its leader, alarms and size were checked';
   return { verdict, findings: findings.map(withStepsOfEtcd), restricted: false };

@@ -47,9 +47,9 @@ export interface EndpointReport {
   /** The name of the member that has answered, or should have. */
   readonly name?: string | undefined;
   readonly status?: StatusResponse;
-  /** Such as "kvorum 0.3.0". */
+  /** Such as "kvorum 0.6.0". */
   readonly release?: string | undefined;
-  /** The members as this one sees them; undefined for an etcd and kvorum 0.1.0. */
+  /** The members as this one sees them; undefined for an etcd. */
   readonly members?: readonly SeenMember[] | undefined;
   /** Such as "up to date". */
   readonly backup?: string | undefined;
@@ -61,7 +61,7 @@ export interface EndpointReport {
   readonly notices?: readonly Finding[] | undefined;
   /** Whether the member has omitted the details of its findings. */
   readonly restricted: boolean;
-  /** Undefined for an etcd, a kvorum before 0.3.0, and a member that has not opened its data. */
+  /** Undefined for an etcd, and for a member that has not opened its data. */
   readonly position?: Position | undefined;
   readonly recovery?: Recovery | undefined;
   readonly settlement?: Settlement | undefined;
