@@ -1,6 +1,7 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import { EtcdError } from '../../base/errors.js';
 import { knob, relate } from '../../base/knob.js';
+import { type Link, LinkedQueue } from '../../base/linked-queue.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
@@ -30,7 +31,7 @@ const MAX_BATCHES_IN_FLIGHT = 50;
  * ten connections, and a leader that hangs gets fifty.
  */
 const COLLECTING_MS = knob('lease-forwarding.COLLECTING_MS', 2, [0, 20]);
-/** How often failed requests are sent again. */
+/** How often failed requests are sent again, and the earliest deadline is checked. */
 const RETRY_MS = knob('lease-forwarding.RETRY_MS', 50, [10]);
 /** How long to wait for the revocation of an expired lease before the leader is asked again. */
 const EXPIRED_WAIT_MS = knob('lease-forwarding.EXPIRED_WAIT_MS', 1000, [0, 50]);
@@ -48,10 +49,17 @@ type Refusal = 'Canceled' | 'NoLeader' | 'RequestTooManyRequests' | 'Stopped' | 
 interface Waiter {
   request: Request;
   readonly timeoutMs: number;
+  /** Does not change while it is watched. */
   deadlineMs: number;
+  /** The next deadline, if that is later. */
+  extendedMs: number;
   readonly resolve: (answer: LeaseAnswer | undefined) => void;
   readonly reject: (error: Error) => void;
-  cancelTimer: () => void;
+  /** Its place among the waiters of its request. */
+  link: Link<Waiter> | undefined;
+  /** A waiter has a place in `#byDeadline`, or a timer. */
+  deadlineLink: Link<Waiter> | undefined;
+  cancelTimer: (() => void) | undefined;
   readonly forgetCaller: () => void;
 }
 
@@ -59,7 +67,12 @@ interface Waiter {
 interface Request extends LeaseQuestion {
   readonly caller: Caller;
   readonly key: bigint | string;
-  readonly waiters: Set<Waiter>;
+  /** Empty once the request has ended, or has joined another. */
+  readonly waiters: LinkedQueue<Waiter>;
+  /** Its place in `#requests`. */
+  link: Link<Request> | undefined;
+  /** Set while the request waits for its turn. */
+  queue: CallerQueues<Request> | undefined;
   queuedAtMs: number;
   /** Set while the request waits for the revocation of its lease. */
   cancelPause: (() => void) | undefined;
@@ -82,7 +95,8 @@ interface Request extends LeaseQuestion {
 export class LeaseForwarding {
   readonly #dependencies: LeaseForwardingDependencies;
   /** Every request that somebody waits for. Each is in a queue, in flight, paused, or in `#toRetry`. */
-  readonly #requests = new Set<Request>();
+  readonly #requests = new LinkedQueue<Request>();
+  readonly #byDeadline = new LinkedQueue<Waiter>();
   readonly #forBatches = new CallerQueues<Request>();
   readonly #alone = new CallerQueues<Request>();
   /** The next check queues these again. */
@@ -105,8 +119,8 @@ export class LeaseForwarding {
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#checks = new BusyInterval(scope, RETRY_MS.value, () => this.#check());
     scope.onClose(() => {
-      for (const { waiters } of this.#requests) {
-        for (const waiter of waiters) this.#refuse(waiter, 'Stopped');
+      for (const { waiters } of this.#requests.toArray()) {
+        for (const waiter of waiters.toArray()) this.#refuse(waiter, 'Stopped');
       }
     });
   }
@@ -130,23 +144,28 @@ export class LeaseForwarding {
         id,
         caller,
         key: kind === 'renewal' ? id : `${kind} ${id}`,
-        waiters: new Set(),
+        waiters: new LinkedQueue(),
+        link: undefined,
+        queue: undefined,
         queuedAtMs: nowMs,
         cancelPause: undefined,
       };
       if (!this.#hasRoomFor(request)) throw this.#error('RequestTooManyRequests');
-      const timeoutMs = deadlineMs - nowMs;
       const waiter: Waiter = {
         request,
-        timeoutMs,
+        timeoutMs: deadlineMs - nowMs,
         deadlineMs,
+        extendedMs: deadlineMs,
         resolve,
         reject,
-        cancelTimer: scope.setTimeout(() => this.#onDeadline(waiter), Math.max(0, timeoutMs)),
+        link: undefined,
+        deadlineLink: undefined,
+        cancelTimer: undefined,
         forgetCaller: caller.onGone(() => this.#refuse(waiter, 'Canceled')),
       };
-      request.waiters.add(waiter);
-      this.#requests.add(request);
+      waiter.link = request.waiters.push(waiter);
+      request.link = this.#requests.push(request);
+      this.#watchDeadline(waiter);
       this.#enqueue(request);
       this.#checks.wake();
       this.#send();
@@ -160,10 +179,11 @@ export class LeaseForwarding {
     this.#window = new RequestWindow(scope, () => this.#send());
     this.#batchesInFlight = 0;
     this.#hasLastBatchFailed = false;
-    for (const request of this.#requests) this.#withdraw(request);
-    for (const request of this.#requests) this.#enqueue(request);
+    const requests = this.#requests.toArray();
+    for (const request of requests) this.#withdraw(request);
+    for (const request of requests) this.#enqueue(request);
     // Send later, because Raft is still processing its current step.
-    if (this.#requests.size > 0) scope.setImmediate(() => this.#send());
+    if (requests.length > 0) scope.setImmediate(() => this.#send());
   }
 
   #hasRoomFor(request: Request): boolean {
@@ -183,25 +203,33 @@ export class LeaseForwarding {
     // keep coming.
     if (sameInBatch !== undefined) this.#merge(sameInBatch, request);
     if (isAlone) request.queuedAtMs = this.#dependencies.scope.nowMs();
-    (isAlone ? this.#alone : this.#forBatches).push(request);
+    request.queue = isAlone ? this.#alone : this.#forBatches;
+    request.queue.push(request);
   }
 
   #merge(from: Request, into: Request): void {
-    for (const waiter of from.waiters) {
+    for (const waiter of from.waiters.toArray()) {
+      from.waiters.remove(waiter.link);
       waiter.request = into;
-      into.waiters.add(waiter);
+      waiter.link = into.waiters.push(waiter);
     }
-    this.#requests.delete(from);
+    this.#requests.remove(from.link);
     this.#withdraw(from);
   }
 
   /** Takes a request out of the place where it waits. */
   #withdraw(request: Request): void {
-    this.#forBatches.delete(request);
-    this.#alone.delete(request);
+    request.queue?.delete(request);
+    request.queue = undefined;
     this.#toRetry.delete(request);
     request.cancelPause?.();
     request.cancelPause = undefined;
+  }
+
+  #take(queue: CallerQueues<Request>): Request | undefined {
+    const request = queue.shift();
+    if (request !== undefined) request.queue = undefined;
+    return request;
   }
 
   /** Undefined if no other member is known to lead. */
@@ -214,7 +242,7 @@ export class LeaseForwarding {
     const urls = this.#leaderUrls;
     if (urls === undefined) return;
     while (this.#window.hasRoom) {
-      const request = this.#alone.shift();
+      const request = this.#take(this.#alone);
       if (request === undefined) break;
       void this.#sendAlone(urls, request);
     }
@@ -236,7 +264,7 @@ export class LeaseForwarding {
       if (this.#batchesInFlight >= MAX_BATCHES_IN_FLIGHT) return;
       const batch: Request[] = [];
       while (batch.length < MAX_BATCH.value) {
-        const request = this.#forBatches.shift();
+        const request = this.#take(this.#forBatches);
         if (request === undefined) break;
         batch.push(request);
       }
@@ -260,7 +288,7 @@ export class LeaseForwarding {
 
   async #sendAlone(urls: readonly string[], request: Request): Promise<void> {
     const link = this.#link;
-    for (const waiter of request.waiters) this.#extendWhileQueued(waiter);
+    for (const waiter of request.waiters.toArray()) this.#extendWhileQueued(waiter);
     const leave = this.#window.enter();
     const outcome = await link.ask(urls, request);
     leave(outcome !== 'failed' && outcome !== 'otherUrl');
@@ -273,7 +301,7 @@ export class LeaseForwarding {
   }
 
   #settle(request: Request, outcome: Outcome = 'failed'): void {
-    if (!this.#requests.has(request)) return;
+    if (request.waiters.length === 0) return;
     if (outcome === 'askAlone') this.#enqueue(request, true);
     else if (outcome === 'otherUrl') this.#enqueue(request);
     else if (outcome === 'failed') this.#toRetry.add(request);
@@ -302,34 +330,55 @@ export class LeaseForwarding {
 
   /** Returns whether somebody still waits. */
   #check(): boolean {
-    const { node, lessor } = this.#dependencies;
+    const { scope, node, lessor } = this.#dependencies;
+    const nowMs = scope.nowMs();
+    for (let waiter = this.#byDeadline.first; waiter; waiter = this.#byDeadline.first) {
+      if (waiter.deadlineMs > nowMs) break;
+      this.#onDeadline(waiter);
+    }
     if (node.isLeader && lessor.isPrimary) {
-      for (const request of this.#requests) this.#answer(request, undefined);
+      for (const request of this.#requests.toArray()) this.#answer(request, undefined);
     }
     for (const request of this.#toRetry) this.#enqueue(request);
     this.#toRetry.clear();
     this.#send();
-    return this.#requests.size > 0;
+    return this.#requests.length > 0;
   }
 
   /** Only for renewals: a call of TimeToLive would stay in the queue after its client has given up. */
   #extendWhileQueued(waiter: Waiter): void {
     const { kind, queuedAtMs } = waiter.request;
     if (kind !== 'renewal' || this.#answeredAtMs <= queuedAtMs) return;
-    waiter.deadlineMs = Math.max(waiter.deadlineMs, this.#answeredAtMs + waiter.timeoutMs);
+    waiter.extendedMs = this.#answeredAtMs + waiter.timeoutMs;
+  }
+
+  /** Deadlines nearly always come in order, and a place in the queue costs much less than a timer. */
+  #watchDeadline(waiter: Waiter): void {
+    const { scope } = this.#dependencies;
+    const { deadlineMs } = waiter;
+    if (deadlineMs >= (this.#byDeadline.last?.deadlineMs ?? deadlineMs)) {
+      waiter.deadlineLink = this.#byDeadline.push(waiter);
+      return;
+    }
+    const leftMs = Math.max(0, deadlineMs - scope.nowMs());
+    waiter.cancelTimer = scope.setTimeout(() => this.#onDeadline(waiter), leftMs);
   }
 
   #onDeadline(waiter: Waiter): void {
-    const { scope, node } = this.#dependencies;
-    if (this.#alone.find(waiter.request) === waiter.request) this.#extendWhileQueued(waiter);
-    const leftMs = waiter.deadlineMs - scope.nowMs();
-    if (leftMs >= 1) waiter.cancelTimer = scope.setTimeout(() => this.#onDeadline(waiter), leftMs);
-    else if (!node.isLeader && this.#leaderUrls === undefined) this.#refuse(waiter, 'NoLeader');
-    else this.#refuse(waiter, 'Timeout');
+    const { node } = this.#dependencies;
+    this.#byDeadline.remove(waiter.deadlineLink);
+    if (waiter.request.queue === this.#alone) this.#extendWhileQueued(waiter);
+    if (waiter.extendedMs > waiter.deadlineMs) {
+      waiter.deadlineMs = waiter.extendedMs;
+      this.#watchDeadline(waiter);
+      return;
+    }
+    const lacksLeader = !node.isLeader && this.#leaderUrls === undefined;
+    this.#refuse(waiter, lacksLeader ? 'NoLeader' : 'Timeout');
   }
 
   #answer(request: Request, answer: LeaseAnswer | undefined): void {
-    for (const waiter of request.waiters) {
+    for (const waiter of request.waiters.toArray()) {
       this.#dismiss(waiter);
       waiter.resolve(answer);
     }
@@ -343,11 +392,12 @@ export class LeaseForwarding {
   /** A request ends with its last waiter. */
   #dismiss(waiter: Waiter): void {
     const { request } = waiter;
-    waiter.cancelTimer();
+    this.#byDeadline.remove(waiter.deadlineLink);
+    waiter.cancelTimer?.();
     waiter.forgetCaller();
-    request.waiters.delete(waiter);
-    if (request.waiters.size > 0) return;
-    this.#requests.delete(request);
+    request.waiters.remove(waiter.link);
+    if (request.waiters.length > 0) return;
+    this.#requests.remove(request.link);
     this.#withdraw(request);
   }
 
