@@ -292,8 +292,8 @@ test('Lock is not repeated after its client has given up', async () => {
 });
 
 /** Lease 7 can queue for a lock that another client holds. */
-async function withHeldLock() {
-  const parts = await start();
+async function withHeldLock(server: Partial<ServerOptions> = {}) {
+  const parts = await start(server);
   const { cluster, third, at } = parts;
   await cluster.settle(at(third).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
   await cluster.settle(at(third).call(KV.methods.put, { key: HOLDER }));
@@ -330,24 +330,32 @@ test('a former leader does not delete the key of a Lock that its client has sinc
   assert.deepEqual(await keys(), ['lock/7']);
 });
 
-for (const getsEntries of [true, false]) {
-  test(`a member that leaves service ${getsEntries ? 'with' : 'without'} new entries answers a waiting Lock, and deletes its key`, async () => {
-    const { cluster, follower, lock, keys } = await withHeldLock();
-    const { memberId, raft, store } = serverOf(follower);
-    const endings: unknown[] = [];
-    lock(follower, undefined, (reason) =>
-      endings.push([reason, raft.service.phase, store.keyState('lock/7') === undefined]),
-    );
-    await cluster.run(100);
-    if (!getsEntries) {
-      cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
-    }
-    raft.service.set('leaving', 'slow');
-    await cluster.until(() => endings.length > 0);
-    assert.deepEqual(endings, [['etcdserver: server stopped', 'leaving', getsEntries]]);
-    assert.deepEqual(await keys(), ['lock/holder']);
+test('a member that stops answers a waiting Lock only when its key is deleted', async () => {
+  const { cluster, follower, lock } = await withHeldLock();
+  const endings: unknown[] = [];
+  lock(follower, undefined, (reason) =>
+    endings.push([reason, serverOf(follower).store.keyState('lock/7')]),
+  );
+  await cluster.run(100);
+  cluster.network.delayMs = () => 20;
+  follower.service?.candidates.stop();
+  await cluster.until(() => endings.length > 0);
+  assert.deepEqual(endings, [['etcdserver: server stopped', undefined]]);
+});
+
+test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {
+  const { cluster, follower, third, lock, keys, writeFor } = await withHeldLock({
+    maxUnappliedBytes: 16 * 1024,
   });
-}
+  const { raft } = serverOf(follower);
+  const endings: unknown[] = [];
+  lock(follower, undefined, (reason) => endings.push([reason, raft.service.phase]));
+  await cluster.run(100);
+  follower.disk.hang();
+  await writeFor(15_000, third);
+  assert.deepEqual(endings, [['etcdserver: server stopped', 'leaving']]);
+  assert.deepEqual(await keys(), ['lock/holder']);
+});
 
 test('the last of two Locks with one lease deletes their key, even if its own request was lost', async () => {
   const { cluster, leader, follower, cutOff, lock, keys } = await withHeldLock();
