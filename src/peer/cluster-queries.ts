@@ -67,6 +67,8 @@ export interface MemberRequest {
    * only for requests that can be repeated safely.
    */
   readonly reuseConnection?: boolean;
+  /** See `ConnectorRequest`. */
+  readonly isBulk?: boolean;
   /** Replaces the default timeout. */
   readonly timeoutMs?: number;
   /** The timeout limits only silence, for a large response that may cross a slow link. */
@@ -259,7 +261,7 @@ export class ClusterQueries {
    * @throws PeerRequestError if there is no response, PeerUrlError, or the system's error
    */
   async exchange(url: string, request: MemberRequest): Promise<Answer> {
-    const { method, path, headers = {}, body, reuseConnection = false } = request;
+    const { method, path, headers = {}, body, reuseConnection = false, isBulk = false } = request;
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
     const length = body === undefined ? {} : { 'Content-Length': String(body.length) };
     return await this.#requests.exchange(
@@ -269,6 +271,7 @@ export class ClusterQueries {
         path,
         headers: { ...headers, ...length },
         reuseConnection,
+        isBulk,
       },
       {
         connectMs: timeoutMs,

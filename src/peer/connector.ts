@@ -28,6 +28,11 @@ export interface ConnectorRequest {
   readonly headers: Readonly<Record<string, string>>;
   /** Whether a connection may be reused for several requests. */
   readonly reuseConnection: boolean;
+  /**
+   * Such requests come by the hundred, and reuse only each other's connections. Otherwise they would take all idle ones,
+   * and any other request would wait behind their new ones to be accepted.
+   */
+  readonly isBulk?: boolean;
 }
 
 /** Sends HTTP/1.1 requests to other members. */
@@ -54,8 +59,9 @@ const POOL = {
 export class NodePeerConnector implements PeerConnector {
   readonly #tls: PeerTls;
   readonly #dialer: PeerDialer;
-  readonly #httpAgent = dialing(new HttpAgent(POOL));
-  #httpsAgent: HttpsAgent | undefined;
+  /** The key is `isBulk`. */
+  readonly #httpAgents = new Map<boolean, HttpAgent>();
+  readonly #httpsAgents = new Map<boolean, HttpsAgent>();
 
   /** `localAddress` is the source address of this machine's connections. */
   constructor(tls: PeerTls = () => ({}), localAddress?: string, logger = silentLogger) {
@@ -78,30 +84,38 @@ export class NodePeerConnector implements PeerConnector {
     });
   }
 
+  get #agents(): HttpAgent[] {
+    return [...this.#httpAgents.values(), ...this.#httpsAgents.values()];
+  }
+
   #closeIdle(): void {
-    const pools = [this.#httpAgent, this.#httpsAgent].flatMap((agent) =>
-      Object.values(agent?.freeSockets ?? {}),
-    );
+    const pools = this.#agents.flatMap((agent) => Object.values(agent.freeSockets));
     for (const socket of pools.flat()) socket?.destroy();
   }
 
-  #open({ url, method, path, headers, reuseConnection }: ConnectorRequest): ClientRequest {
+  #open({
+    url,
+    method,
+    path,
+    headers,
+    reuseConnection,
+    isBulk = false,
+  }: ConnectorRequest): ClientRequest {
     const { socketPath, host, port } = url;
     const target = socketPath === undefined ? { host, port } : { socketPath };
     const options = { ...target, method, path, headers };
     if (!url.isSecure) {
-      const agent = reuseConnection ? this.#httpAgent : dialing(new HttpAgent());
+      const agent = reuseConnection
+        ? this.#httpAgents.getOrInsertComputed(isBulk, () => dialing(new HttpAgent(POOL)))
+        : dialing(new HttpAgent());
       return requestOver(this.#opener(url), httpRequest, { ...options, agent });
     }
     const { dial = connect } = this.#tls(url);
-    const agent = reuseConnection ? this.#securePool() : dialing(new HttpsAgent());
+    const agent = reuseConnection
+      ? this.#httpsAgents.getOrInsertComputed(isBulk, () => dialing(new HttpsAgent(POOL)))
+      : dialing(new HttpsAgent());
     const secure = requestOver(this.#opener(url, dial), httpsRequest, { ...options, agent });
     return secure.on('error', (error) => explainClosedConnection(secure, error));
-  }
-
-  #securePool(): HttpsAgent {
-    this.#httpsAgent ??= dialing(new HttpsAgent(POOL));
-    return this.#httpsAgent;
   }
 
   #opener(url: PeerUrl, secure?: PeerTlsOptions['dial']): Attempt {
@@ -119,8 +133,7 @@ export class NodePeerConnector implements PeerConnector {
   }
 
   close(): void {
-    this.#httpAgent.destroy();
-    this.#httpsAgent?.destroy();
+    for (const agent of this.#agents) agent.destroy();
   }
 }
 

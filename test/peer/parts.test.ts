@@ -212,6 +212,21 @@ describe('cluster queries', { timeout: 20_000 }, () => {
     assert.deepEqual(await toldBy({}, FACTS), {});
   });
 
+  test('requests in bulk leave the idle connection of the others alone', async (t) => {
+    const { queries, url } = await querying(t, ({ socket }, response) => {
+      response.end(String(socket.remotePort));
+    });
+    const ports: string[] = [];
+    for (const isBulk of [false, true, true, false]) {
+      const request = { method: 'GET', path: '/', reuseConnection: true, isBulk } as const;
+      ports.push(String((await queries.exchange(url, request)).body));
+    }
+    assert.deepEqual(
+      ports.map((port) => ports.indexOf(port)),
+      [0, 1, 1, 0],
+    );
+  });
+
   test('a failure or a value of another kind is not taken for a missing fact', async (t) => {
     const failing = await querying(t, (_, response) => void response.writeHead(503).end());
     await assert.rejects(failing.queries.fact([failing.url], 'store'), /503/);

@@ -248,6 +248,14 @@ function holdResponses({ state }: Member): () => Promise<void> {
   };
 }
 
+/** Lets turns pass and responses arrive, until nothing is in flight. */
+async function deliverAll({ clock, state }: Member, deliver: () => Promise<void>): Promise<void> {
+  while (state.underWay > 0) {
+    await deliver();
+    for (let turn = 0; turn < 20; turn++) clock.advance(1);
+  }
+}
+
 const idsUpTo = (length: number): bigint[] =>
   Array.from({ length }, (_, index) => BigInt(index + 1));
 
@@ -752,7 +760,7 @@ describe('Lease requests on a follower', () => {
       leader.lessor.grant(id, 60);
       return follower.leases.requests.renew(id);
     });
-    while (follower.state.underWay > 0) await deliver();
+    await deliverAll(follower, deliver);
     assert.deepEqual(new Set(await Promise.all(renewals)), new Set([60]));
     assert.ok(follower.state.mostUnderWay <= 50, `${follower.state.mostUnderWay} at a time`);
   });
@@ -859,6 +867,20 @@ describe('Lease requests on a follower', () => {
     await deliver();
     await deliver();
     assert.equal(renewal.outcome, '60');
+  });
+
+  it('go in a few batches in each turn, however many wait', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    const deliver = holdResponses(follower);
+    for (const id of idsUpTo(5000)) {
+      leader.lessor.grant(id, 60);
+      watch(follower.leases.requests.renew(id));
+    }
+    await deliver();
+    // The first renewal has gone at once, in a batch of its own.
+    assert.equal(follower.state.sent.length, 1 + 10);
   });
 
   it('cost nothing while they wait, for a leader or for a revocation', async () => {

@@ -13,11 +13,11 @@ import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 
 /**
  * Limit of the renewals in progress on all streams together. Each takes up to 2 KiB. One stream gets half of it, which
- * is more than a follower can have in flight to its leader.
+ * covers the 5,000 that a follower can have in flight to its leader.
  */
 export const MAX_IN_PROGRESS = knob(
   'lease-keep-alive.MAX_IN_PROGRESS',
-  Math.floor(memoryLimitBytes(32 * 2 ** 20, 1 / 8) / 2048),
+  Math.floor(memoryLimitBytes(20 * 2 ** 20, 1 / 8) / 2048),
   [0, 3],
 );
 /** Limit of the renewals that a paused stream still takes. One WebSocket frame can hold more. */

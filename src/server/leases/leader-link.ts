@@ -102,6 +102,7 @@ export class LeaderLink {
         body,
         // If the request is sent twice, the lease is renewed twice, which does no harm.
         reuseConnection: true,
+        isBulk: path !== BATCH_PATH,
         timeoutMs: MAX_ATTEMPT_MS,
         maxAnswerBytes: MAX_ANSWER_BYTES,
       });

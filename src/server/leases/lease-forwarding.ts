@@ -27,6 +27,11 @@ relate('a batch fits into a packet', () => MAX_BATCH.value * BATCH_ITEM_BYTES <=
 /** Each batch in flight needs a connection, and a member may have only 1,024 open files. */
 const MAX_BATCHES_IN_FLIGHT = 50;
 /**
+ * Further batches wait for another turn. The responses of batches that are sent together also arrive together, and
+ * those of fifty make a turn of up to 0.2 s. Another stream's renewal takes several turns.
+ */
+const MAX_BATCHES_PER_TURN = knob('lease-forwarding.MAX_BATCHES_PER_TURN', 10, [1]);
+/**
  * Renewals are collected for this long, times the number of batches in flight. So a round trip of 100 ms needs about
  * ten connections, and a leader that hangs gets fifty.
  */
@@ -260,8 +265,12 @@ export class LeaseForwarding {
     this.#cancelCollecting?.();
     this.#cancelCollecting = undefined;
     const urls = this.#leaderUrls;
-    while (urls !== undefined && this.#forBatches.length > 0) {
+    for (let count = 0; urls !== undefined && this.#forBatches.length > 0; count++) {
       if (this.#batchesInFlight >= MAX_BATCHES_IN_FLIGHT) return;
+      if (count >= MAX_BATCHES_PER_TURN.value) {
+        this.#cancelCollecting = this.#dependencies.scope.setTimeout(() => this.#sendBatches(), 0);
+        return;
+      }
       const batch: Request[] = [];
       while (batch.length < MAX_BATCH.value) {
         const request = this.#take(this.#forBatches);
