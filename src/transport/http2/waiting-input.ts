@@ -1,6 +1,7 @@
 import { knob } from '../../base/knob.js';
 
-const FIRST_CAPACITY_BYTES = knob('waiting-input.FIRST_CAPACITY_BYTES', 16 * 1024, [8]);
+/** Small, because thousands of a connection's streams may be paused with one keep-alive each. */
+const FIRST_CAPACITY_BYTES = knob('waiting-input.FIRST_CAPACITY_BYTES', 256, [8]);
 /** Data processed per turn of the event loop: thousands of small messages, some milliseconds. */
 const PART_BYTES = knob('waiting-input.PART_BYTES', 16 * 1024, [100]);
 

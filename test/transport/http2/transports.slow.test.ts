@@ -24,6 +24,21 @@ async function failure(call: Promise<unknown>): Promise<string> {
   return 'no failure';
 }
 
+it('many paused streams with one small message each fit into the memory of their connection', async (context) => {
+  const limits = { maxPartialMessageBytes: 100_000 };
+  const { port, witness } = await serveHttp2(context, { limits });
+  const client = new GrpcClient(`127.0.0.1:${port}`);
+  context.after(() => client.close());
+  const streams = Array.from({ length: 100 }, () => client.bidirectional('test.Echo/Open'));
+  await witness.until(() => witness.calls.length === streams.length);
+  for (const call of witness.calls) call.setPaused(true);
+  for (const stream of streams) stream.send(Buffer.alloc(10));
+  for (let call = 0; call < 3; call++) await client.unary('test.Echo/Echo', Buffer.alloc(1));
+  for (const call of witness.calls) call.setPaused(false);
+  await witness.until(() => witness.messages.length + witness.closed >= streams.length);
+  assert.equal(witness.closed, 0);
+});
+
 for (const [name, serve] of Object.entries(TRANSPORTS)) {
   describe(`a client of ${name}`, () => {
     it('gets answers of all sizes', async (context) => {
