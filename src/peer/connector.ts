@@ -80,7 +80,7 @@ export class NodePeerConnector implements PeerConnector {
     const opened = this.#open(request);
     // If a reused connection has died silently, the idle ones probably have too, and each would cost a timeout.
     return opened.on('error', (error) => {
-      if (opened.reusedSocket && error instanceof PeerRequestError) this.#closeIdle();
+      if (opened.reusedSocket && error instanceof PeerRequestError) this.#closeIdle(request);
     });
   }
 
@@ -88,8 +88,12 @@ export class NodePeerConnector implements PeerConnector {
     return [...this.#httpAgents.values(), ...this.#httpsAgents.values()];
   }
 
-  #closeIdle(): void {
-    const pools = this.#agents.flatMap((agent) => Object.values(agent.freeSockets));
+  /** A request in bulk may time out only because of the others, so it leaves the other pool alone. */
+  #closeIdle({ isBulk }: ConnectorRequest): void {
+    const agents = isBulk
+      ? [this.#httpAgents.get(true), this.#httpsAgents.get(true)]
+      : this.#agents;
+    const pools = agents.flatMap((agent) => Object.values(agent?.freeSockets ?? {}));
     for (const socket of pools.flat()) socket?.destroy();
   }
 
