@@ -883,6 +883,15 @@ describe('Lease requests on a follower', () => {
     assert.equal(follower.state.sent.length, 1 + 10);
   });
 
+  it('for leases that are gone go only a few in each turn', async () => {
+    const [leader, follower] = [createMember(), createMember()];
+    leader.lead();
+    connect(follower, leader);
+    for (const id of idsUpTo(100)) watch(follower.leases.requests.renew(id));
+    await settle();
+    assert.equal(follower.state.sent.filter(({ path }) => path === '/leases').length, 16);
+  });
+
   it('cost nothing while they wait, for a leader or for a revocation', async () => {
     let looks = 0;
     class CountingCaller extends Caller {

@@ -36,6 +36,11 @@ const MAX_BATCHES_PER_TURN = knob('lease-forwarding.MAX_BATCHES_PER_TURN', 10, [
  * ten connections, and a leader that hangs gets fifty.
  */
 const COLLECTING_MS = knob('lease-forwarding.COLLECTING_MS', 2, [0, 20]);
+/**
+ * A renewal that a batch could not serve is nearly always for a lease that is gone, so it is not urgent. It counts as
+ * this many requests of a turn, which keeps a flood of them from making turns of 50 ms and more for other clients.
+ */
+const LEFT_OVER_WEIGHT = 8;
 /** How often failed requests are sent again, and the earliest deadline is checked. */
 const RETRY_MS = knob('lease-forwarding.RETRY_MS', 50, [10]);
 /** How long to wait for the revocation of an expired lease before the leader is asked again. */
@@ -298,7 +303,8 @@ export class LeaseForwarding {
   async #sendAlone(urls: readonly string[], request: Request): Promise<void> {
     const link = this.#link;
     for (const waiter of request.waiters.toArray()) this.#extendWhileQueued(waiter);
-    const leave = this.#window.enter();
+    const isLeftOver = request.kind === 'renewal' && link.takesBatches;
+    const leave = this.#window.enter(isLeftOver ? LEFT_OVER_WEIGHT : 1);
     const outcome = await link.ask(urls, request);
     leave(outcome !== 'failed' && outcome !== 'otherUrl');
     if (link !== this.#link) return;

@@ -50,12 +50,13 @@ export class RequestWindow {
     return this.#inFlight - this.#overdue < this.#size && this.#inFlight < MAX_CONNECTIONS.value;
   }
 
-  /** Counts a request, until the returned function is called. */
-  enter(): (isAnswered: boolean) => void {
+  /** Counts a request, until the returned function is called. It takes `weight` of the places in this turn. */
+  enter(weight = 1): (isAnswered: boolean) => void {
     const sentAtMs = this.#clock.nowMs();
     let isOverdue = false;
     this.#inFlight++;
-    if (++this.#sentSincePause >= MAX_PER_TURN.value) this.#pauseForTurn();
+    this.#sentSincePause += weight;
+    if (this.#sentSincePause >= MAX_PER_TURN.value) this.#pauseForTurn();
     const cancel = this.#clock.setTimeout(
       () => {
         isOverdue = true;
