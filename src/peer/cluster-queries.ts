@@ -135,9 +135,10 @@ export class ClusterQueries {
   fact<Name extends FactName>(
     urls: readonly string[],
     name: Name,
+    how: Pick<MemberRequest, 'reuseConnection'> = {},
   ): Promise<MemberFacts[Name] | undefined> {
     const ask = async (url: string): Promise<MemberFacts[Name] | undefined> => {
-      const text = await this.#getIfKnown(url, '/kvorum/member');
+      const text = await this.#getIfKnown(url, '/kvorum/member', how);
       const json = objectFields(parseJson(text ?? '{}')).get(name);
       return json === undefined ? undefined : FACT_DECODERS[name](json);
     };
@@ -176,16 +177,18 @@ export class ClusterQueries {
 
   /** Like {@link fact}. This is the only fact that a member without data reports. */
   async standing(url: string, question: StandingQuestion = {}): Promise<Standing | undefined> {
-    const text = await this.#getIfKnown(url, '/kvorum/standing', questionHeaders(question));
+    const text = await this.#getIfKnown(url, '/kvorum/standing', {
+      headers: questionHeaders(question),
+    });
     return text === undefined ? undefined : FACT_DECODERS.standing(parseJson(text));
   }
 
   async #getIfKnown(
     url: string,
     path: string,
-    headers: Readonly<Record<string, string>> = {},
+    how: Pick<MemberRequest, 'headers' | 'reuseConnection'> = {},
   ): Promise<string | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path, headers });
+    const answer = await this.exchange(url, { method: 'GET', path, ...how });
     return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8');
   }
 

@@ -109,7 +109,8 @@ export class SnapshotSender {
           ...introduction(settings, this.#context.handlers.label?.()),
           'Content-Type': 'application/octet-stream',
         },
-        reuseConnection: false,
+        // An open connection still works if new ones are refused, or a certificate has expired.
+        reuseConnection: true,
       },
       {
         connectMs: settings.dialTimeoutMs,

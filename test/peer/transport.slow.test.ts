@@ -468,6 +468,16 @@ describe('snapshots', DEFAULTS, () => {
     assert.deepEqual(b.received, []);
   });
 
+  test('take the connection of the probes while new ones are refused', async (t) => {
+    const { a, b, toB } = await pair(t, { probeIntervalMs: 500 });
+    await until(() => a.transport.statistics(B)?.roundTripMs !== undefined);
+    toB.refuse();
+    a.transport.sendSnapshot(outgoing(pieces(3, 10_000)));
+    await until(() => a.snapshotReports.length > 0);
+    assert.deepEqual(a.snapshotReports, [{ id: B, succeeded: true }]);
+    assert.equal(b.databases.length, 1);
+  });
+
   test('for a member that is no peer are closed at once', async (t) => {
     const a = await TestMember.start(A, t);
     let closedWith: Error | undefined;

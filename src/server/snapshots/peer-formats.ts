@@ -73,6 +73,6 @@ export class PeerFormats {
 
   #ask(id: bigint): Promise<MemberFacts['store'] | undefined> {
     const { cluster, queries } = this.#dependencies;
-    return queries.fact(cluster.member(id)?.peerUrls ?? [], 'store');
+    return queries.fact(cluster.member(id)?.peerUrls ?? [], 'store', { reuseConnection: true });
   }
 }

@@ -47,9 +47,14 @@ export class TcpProxy {
     return `http://127.0.0.1:${this.port}`;
   }
 
+  /** Refuses new connections until {@link mend}. */
+  refuse(): void {
+    this.#isCut = true;
+  }
+
   /** Refuses and breaks everything until {@link mend}. */
   cut(): void {
-    this.#isCut = true;
+    this.refuse();
     this.breakAll();
   }
 
