@@ -243,7 +243,7 @@ export class Deployment {
 
   /** Upgrades these machines. They keep the id of their timeline, or get their first one. */
   async upgrade(...machines: readonly UpgradedMachine[]): Promise<Timeline> {
-    const hasId = machines.every(({ release }) => release.hasTimelineIds);
+    const hasId = machines.every(({ release }) => !release.isEtcd);
     const before = hasId ? await this.commonTimeline(machines) : undefined;
     await this.install(CURRENT, ...machines);
     const timeline = await this.commonTimeline(machines);

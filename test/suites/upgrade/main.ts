@@ -1,9 +1,9 @@
 /**
- * Rolling upgrades of three members, from 0.6.0, 0.5.0, 0.4.0, 0.3.0, early 0.3.0 and etcd, under writers that check every acknowledged
+ * Rolling upgrades of three members, from 0.6.0 and etcd, under writers that check every acknowledged
  * write. It builds the commits from git history, which CI does not have. docs/testing.md lists what it needs.
  *
  *   npm run test:upgrade
- *   npm run test:upgrade -- --from <origin>         only from 9d2e589a, 9c301e89, a1384cf1, cf445dfd, 0a10b94b or etcd; may be repeated
+ *   npm run test:upgrade -- --from <origin>         only from 9d2e589a or etcd; may be repeated
  *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
  *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
  */

@@ -11,28 +11,20 @@ import { etcdVersion, type Program, programAt } from '../../support/programs.js'
 import { repositoryRoot } from '../../support/repository.js';
 import { PATIENCE_MS } from '../../support/wait.js';
 
-/** By commit. "Versions" in docs/compatibility.md says what each lacks. */
-export const PREDECESSORS = new Map([
-  ['9d2e589a', { name: 'kvorum 0.6.0', hasTimelineIds: true }],
-  ['9c301e89', { name: 'kvorum 0.5.0', hasTimelineIds: true }],
-  ['a1384cf1', { name: 'kvorum 0.4.0', hasTimelineIds: true }],
-  ['cf445dfd', { name: 'kvorum 0.3.0', hasTimelineIds: true }],
-  ['0a10b94b', { name: 'early kvorum 0.3.0', hasTimelineIds: false }],
-]);
+/** By commit. A member runs only beside these and etcd. */
+export const PREDECESSORS = new Map([['9d2e589a', 'kvorum 0.6.0']]);
 
 /** The programs of one version, which lie in one directory. */
 export class Release {
   readonly name: string;
   readonly isEtcd: boolean;
-  readonly hasTimelineIds: boolean;
   readonly server: Program;
   /** The minor version of the etcd that it is, or is compatible with. */
   readonly minor: number;
   readonly #directory: string;
 
-  constructor(name: string, directory: string, { hasTimelineIds = false } = {}) {
+  constructor(name: string, directory: string) {
     this.name = name;
-    this.hasTimelineIds = hasTimelineIds;
     this.isEtcd = name.startsWith('etcd');
     this.server = { ...programAt(join(directory, 'etcd')), label: name };
     this.minor = Number(etcdVersion(this.server).split('.')[1]);
@@ -50,9 +42,7 @@ export class Release {
   }
 }
 
-export const CURRENT = new Release(`kvorum ${KVORUM_VERSION}`, join(repositoryRoot, 'bin'), {
-  hasTimelineIds: true,
-});
+export const CURRENT = new Release(`kvorum ${KVORUM_VERSION}`, join(repositoryRoot, 'bin'));
 
 /** Returns the directory of its programs. */
 function build(commit: string): string {
@@ -66,7 +56,7 @@ function build(commit: string): string {
 
 export function releasesOf(origin: string, directory: string | undefined): Release[] {
   const kvorum = PREDECESSORS.get(origin);
-  if (kvorum) return [new Release(kvorum.name, directory ?? build(origin), kvorum)];
+  if (kvorum) return [new Release(kvorum, directory ?? build(origin))];
   return etcdReleases().map(({ name, program, skip }) => {
     if (program === undefined) throw new Error(`this test cannot run here: ${skip}`);
     return new Release(name, dirname(program.command));

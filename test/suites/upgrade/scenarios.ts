@@ -49,7 +49,7 @@ export async function restoreHalfway(deployment: Deployment, restore: Restore): 
   const [first, second, third] = deployment.voters;
   const old = third.release;
   const upgraded = deployment.voters.slice(0, restore.upgradedCount);
-  let before = old.hasTimelineIds ? await deployment.commonTimeline(deployment.voters) : {};
+  let before = old.isEtcd ? {} : await deployment.commonTimeline(deployment.voters);
   await deployment.install(CURRENT, ...upgraded);
   await deployment.lead(first);
   await first.untilReported('mixed_versions', 'warning');
@@ -57,7 +57,7 @@ export async function restoreHalfway(deployment: Deployment, restore: Restore): 
     const { id } = await each.timeline();
     assert.equal(id || undefined, before.id, `${each.name} has a new id while an old member runs`);
   }
-  if (restore.hasId && !old.hasTimelineIds) {
+  if (restore.hasId && old.isEtcd) {
     await third.stop();
     before = await deployment.commonTimeline(upgraded);
     await third.start();
