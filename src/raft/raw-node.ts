@@ -70,7 +70,6 @@ export type RaftView = Pick<
   | 'term'
   | 'proposalTerm'
   | 'lastIndex'
-  | 'oldestIndex'
   | 'committedIndex'
   | 'knownCommitIndex'
   | 'visibleIndex'
@@ -470,11 +469,6 @@ export class RawNode {
   /** The last entry of the log, also if it is not in the storage yet. */
   get lastIndex(): number {
     return this.#core.log.lastIndex();
-  }
-
-  /** The first entry that can be sent to a follower, from memory or from disk. */
-  get oldestIndex(): number {
-    return this.#core.log.oldestIndex();
   }
 
   /** The highest index that the owner has reported as applied. It may have applied more, ahead of its disk. */

@@ -60,7 +60,8 @@ class CallerGoneError extends Error {}
 
 /**
  * A member that leaves answers a call after the deletion of its key, because the client may try again elsewhere with the
- * same lease. It waits only this long, so that the answer is sent before a member that is out of service hangs up.
+ * same lease, and would hold a lock whose key is about to be deleted. One that is out of service waits only this long,
+ * because it then hangs up.
  */
 const TAKE_BACK_WAIT_MS = LEAVING_MS / 2;
 
@@ -160,7 +161,8 @@ export class Candidates {
       if (shared.calls === 0) this.#keys.delete(key);
       if (shared.calls === 0 && shared.isOwnKey) {
         const deletion = this.#takeBack(shared);
-        if (this.#isLeaving) await this.#awaitBriefly(deletion);
+        if (this.#isStopping && this.#server.hasRecentLeader) await deletion;
+        else if (this.#isLeaving) await this.#awaitBriefly(deletion);
       }
     }
   }

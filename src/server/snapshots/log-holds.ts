@@ -1,8 +1,7 @@
 import type { Clock } from '../../base/clock.js';
-import type { RaftView } from '../../raft/index.js';
 
 /** After a snapshot was stored, the log is kept until its receiver has made no progress for this long. */
-export const HOLD_AFTER_MS = 10 * 60_000;
+const HOLD_AFTER_MS = 10 * 60_000;
 /**
  * Maximum duration of a hold, however slow the transfer is. A store of 30 GB takes a quarter of an hour or more. The
  * disk space of the held entries has its own limit.
@@ -64,38 +63,3 @@ export class LogHolds {
     return Math.min(...needed);
   }
 }
-
-/**
- * Keeps a follower's log after a snapshot that its leader sends to another member. This follower may lead by the time that
- * the snapshot has arrived, and the receiver would need another one if the entries after it were gone.
- */
-export class FollowerHold {
-  readonly #holds: Pick<LogHolds, 'hold'>;
-  readonly #node: Pick<RaftView, 'oldestIndex'>;
-  #index = 0;
-  #release: ((keep: boolean) => void) | undefined;
-
-  constructor(holds: Pick<LogHolds, 'hold'>, node: Pick<RaftView, 'oldestIndex'>) {
-    this.#holds = holds;
-    this.#node = node;
-  }
-
-  /** A heartbeat of the leader has named the snapshot at `index`, or none if that is 0. */
-  named(index: number): void {
-    if (index === this.#index) return;
-    this.#release?.(false);
-    this.#index = index;
-    this.#release = continues(this.#node, index) ? this.#holds.hold(index) : undefined;
-  }
-
-  /** The next leader names the snapshot only once it has heard from the receiver, so the hold stays for a while. */
-  leaderChanged(): void {
-    this.#release?.(true);
-    this.#release = undefined;
-    this.#index = 0;
-  }
-}
-
-/** Whether there is a snapshot at `index`, and the log has all entries after it. */
-export const continues = (node: Pick<RaftView, 'oldestIndex'>, index: number): boolean =>
-  index > 0 && index + 1 >= node.oldestIndex;
