@@ -112,7 +112,9 @@ export class Backlog {
     const hasLeft = this.#cutOff.ticks * tickMs >= timeoutMs;
     this.#cutOff.bytes += intake.arrivedBytes;
     const receives = this.#cutOff.bytes > (hasLeft ? FLOWING_BYTES : 0);
-    if (intake.hasAdvanced || receives || isCurrent || service.noQuorumMs >= timeoutMs)
+    // If it has left and is not heard, it would only leave again.
+    const advances = (intake.hasAdvanced || receives) && (isHeard || !hasLeft);
+    if (advances || isCurrent || service.noQuorumMs >= timeoutMs)
       this.#cutOff = { ticks: 0, bytes: 0 };
     else if (hasQuorum && !intake.hasWork) this.#cutOff.ticks++;
     service.report('link', this.#fitness(this.#cutOff.ticks, this.#cutOff.ticks > 0));

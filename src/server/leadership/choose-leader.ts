@@ -27,9 +27,7 @@ export interface Situation {
   readonly isLastChance: boolean;
   /** The members with more room than a leader that is short of it. */
   readonly betterOff: readonly bigint[];
-  /**
-   * If set, only disks and links that have passed a test count. Otherwise the choice assumes that untested ones work.
-   */
+  /** If set, only disks and links that have passed a test count. Otherwise untested ones are assumed to work. */
   readonly isTested: boolean;
   /** A transfer to this member has just failed, so an equally good member is preferred. */
   readonly failedId: bigint;

@@ -34,7 +34,7 @@ export interface HealthDependencies extends FollowersDependencies {
   readonly driver: Pick<RaftDriver, 'node' | 'lastTerm' | 'leaderHeardMs' | 'mayCampaign'>;
   readonly intake: OwnIntake;
   readonly tests: MemberTests;
-  readonly lapses: Pick<Lapses, 'note' | 'movedFor'>;
+  readonly lapses: Pick<Lapses, 'note' | 'movedFor' | 'isWell'>;
   readonly disk: Pick<DiskMonitor, 'health' | 'isBusy'>;
   readonly space: Pick<SpaceMonitor, 'roomState'>;
   readonly service: Pick<ServiceState, 'cause'>;
@@ -195,12 +195,13 @@ export class Health {
 
   /** A member that gave way to a higher priority has not failed. Any other waits until its links have worked throughout. */
   #notePriority(leader: MemberHealth | undefined): void {
-    const { driver, scope, tests } = this.#dependencies;
+    const { driver, scope, tests, lapses } = this.#dependencies;
     const { memberId, priority } = this.#options;
+    const isOther = (id: NodeId): boolean => id !== leader?.id && !this.#isMissed(id);
     const isLost = ({ id }: MemberHealth): boolean =>
       id === memberId
         ? this.#isMissed(id)
-        : id !== leader?.id && !this.#isMissed(id) && tests.isOverdue(id);
+        : isOther(id) && lapses.isWell(id) && tests.isOverdue(id);
     if (driver.node.isLeader || (this.#waivesPriority && this.report?.members.some(isLost)))
       this.#waivedUntilMs = scope.nowMs() + WAIVED_MS;
     if (priority === 0 || (leader?.priority ?? 0) > priority) this.#waivedUntilMs = 0;

@@ -39,7 +39,7 @@ export interface LeadershipDependencies {
   >;
   readonly health: Pick<Health, 'members' | 'lacksReports'>;
   readonly tests: Pick<MemberTests, 'ask'>;
-  readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs' | 'movedFor'>;
+  readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs'>;
   readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
   readonly queries: Pick<ClusterQueries, 'testLink'>;
 }
@@ -200,13 +200,12 @@ export class Leadership {
 
   /** Another transfer follows only after a pause, because one that fails blocks writes for an election timeout. */
   async #handOver(choice: Choice): Promise<void> {
-    const { scope, logger, lapses } = this.#dependencies;
+    const { scope, logger } = this.#dependencies;
     const longestMs = pauseMs(this.#electionTimeoutMs, Infinity);
     const isSoon = scope.nowMs() < this.#recent.pausedUntilMs + 2 * longestMs;
     const count = isSoon ? this.#recent.count + 1 : 1;
     const pausedUntilMs = scope.nowMs() + pauseMs(this.#electionTimeoutMs, count);
     this.#recent = { count, pausedUntilMs };
-    for (const id of choice.forIds) lapses.movedFor(id);
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);

@@ -45,6 +45,16 @@ test('a lapse of a member that is not well must last as long as its recovery wou
   assert.deepEqual(patiences, [0, 5000, 10_000, 20_000, 0]);
 });
 
+test('lapses that are too short for an election do not lengthen the pause', () => {
+  const { lapses, during } = watch();
+  for (let count = 0; count < 5; count++) {
+    during(300, Intake.NONE);
+    assert.ok(!lapses.isWell(2n));
+    during(5000, Intake.CURRENT);
+    assert.ok(lapses.isWell(2n));
+  }
+});
+
 test('a member that a new leader has not heard yet stays well', () => {
   const { lapses, during } = watch();
   during(300, Intake.NONE, 2);

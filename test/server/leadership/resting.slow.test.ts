@@ -61,6 +61,16 @@ test('a cut that follows the leadership moves it once, and again when the member
   assert.ok(serverOf(leader).isLeader);
 });
 
+test('a transfer for a link that an operator undoes is made again', async () => {
+  const { cluster, leader, follower, third } = await start();
+  cluster.network.cutSilently(leader.name, follower.name);
+  await cluster.until(() => serverOf(third).isLeader);
+  await cluster.run(3000);
+  await cluster.lead(leader);
+  await cluster.run(12_000);
+  assert.ok(serverOf(third).isLeader);
+});
+
 test('a member that is cut off link by link moves nobody', async () => {
   const scene = await start();
   const { cluster, leader, follower, third } = scene;

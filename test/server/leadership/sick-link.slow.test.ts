@@ -154,6 +154,9 @@ test('a member that the leader does not hear leaves service, but not while its l
   assert.ok(!serverOf(follower).isOutOfService);
   await cluster.run(8000);
   assert.ok(serverOf(follower).isOutOfService);
+  await load(20, () => [leader]);
+  await cluster.run(1000);
+  assert.ok(serverOf(follower).isOutOfService, 'it returns only when it is heard');
 });
 
 test('a snapshot that a wrong MTU has kept back for minutes follows soon after the repair', async () => {
