@@ -11,7 +11,6 @@
  * | heartbeat | `index` | The leader's commit index, which may be beyond the follower's log |
  * | heartbeat response | `commit` | A receipt |
  * | heartbeat and its response | `entries` | One entry with a report, which Raft does not read |
- * | heartbeat, its response, rejected append | `snapshot` | The index of a snapshot that is on its way (`expected-snapshot.ts`) |
  * | append response of the leader | all | An announcement |
  * | second read response | `index` | A lower index for the same read |
  */

@@ -26,7 +26,6 @@ export {
   payloadsSizeBytes,
 } from './entry-size.js';
 export * from './errors.js';
-export { expectedIndexOf, namesExpectedSnapshot, withExpectedIndex } from './expected-snapshot.js';
 export { reportOf, withReport } from './extensions.js';
 export { MemoryStorage } from './memory-storage.js';
 export {

@@ -1,12 +1,11 @@
-import type { Cluster } from '../membership/index.js';
 import type { MemberHealth } from '../proto/generated/healthpb.js';
+import { NO_NODE } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { PeerLink } from './peer-link.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { Wait } from './replication/wait.js';
 
 export interface OwnIntakeDependencies {
-  readonly cluster: Pick<Cluster, 'members'>;
   readonly backend: Pick<Backend, 'consistentIndex' | 'flushedIndex' | 'writingSinceMs'>;
   readonly driver: Pick<RaftDriver, 'node' | 'durable' | 'lastTerm' | 'hasWaitingAppends'>;
   readonly peers: Pick<PeerLink, 'partialBytesFrom' | 'isStoringSnapshot'>;
@@ -32,6 +31,7 @@ export class OwnIntake {
   #starvedTicks = 0;
   #commitIndex = 0;
   #position = '';
+  #leader = NO_NODE;
   #partialBytes = 0;
 
   constructor(electionTicks: number, dependencies: OwnIntakeDependencies) {
@@ -70,7 +70,7 @@ export class OwnIntake {
 
   /** `leader` is what the leader has reported of itself; undefined if it is an etcd. */
   tick(hasLeader: boolean, leader: MemberHealth | undefined): void {
-    const { cluster, driver, backend, peers } = this.#dependencies;
+    const { driver, backend, peers } = this.#dependencies;
     const { lastTerm, node } = driver;
     const { lastIndex, committedIndex, knownCommitIndex } = node;
     const waitedTicks = this.#applying.tick(backend.consistentIndex, knownCommitIndex);
@@ -83,11 +83,11 @@ export class OwnIntake {
     this.#commitIndex = knownCommitIndex;
 
     const position = `${lastTerm} ${lastIndex} ${committedIndex}`;
-    // A snapshot may come from a former leader.
-    const bytes = cluster.members().reduce((sum, { id }) => sum + peers.partialBytesFrom(id), 0);
+    const bytes = peers.partialBytesFrom(node.leader);
     this.hasAdvanced = position !== this.#position;
-    this.arrivedBytes = Math.max(0, bytes - this.#partialBytes);
+    this.arrivedBytes = node.leader === this.#leader ? Math.max(0, bytes - this.#partialBytes) : 0;
     this.#position = position;
+    this.#leader = node.leader;
     this.#partialBytes = bytes;
 
     const { logTerm = 0, logIndex = 0 } = leader ?? {};

@@ -11,19 +11,11 @@ import type {
   PeerStatistics,
   RaftTransport,
 } from '../peer/index.js';
-import {
-  expectedIndexOf,
-  type Message,
-  MessageType,
-  type NodeId,
-  namesExpectedSnapshot,
-  withExpectedIndex,
-} from '../raft/index.js';
+import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import {
-  FollowerHold,
   type IncomingSnapshots,
   type LogHolds,
   OutgoingSnapshots,
@@ -100,7 +92,6 @@ export class PeerLink {
   readonly #localId: NodeId;
   readonly #outgoing: OutgoingSnapshots;
   readonly #arrivals: SnapshotArrivals;
-  readonly #followerHold: FollowerHold;
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
   #health: PeerHealth | undefined;
@@ -135,7 +126,6 @@ export class PeerLink {
         removedFromCluster: (id) => this.#removals?.removedBy(id),
       },
     });
-    this.#followerHold = new FollowerHold(dependencies.holds, driver.node);
     this.#arrivals = new SnapshotArrivals(options, {
       scope,
       driver,
@@ -181,34 +171,19 @@ export class PeerLink {
     const others: Message[] = [];
     for (const message of messages) {
       if (message.type === MessageType.snapshot) this.#outgoing.send(message);
-      else others.push(this.#extended(message));
+      else others.push((isHeartbeat(message) && this.#health?.sending(message)) || message);
     }
     this.#transport.send(others);
-  }
-
-  /** The message with what this member adds to Raft's fields. */
-  #extended(plain: Message): Message {
-    const message = (isHeartbeat(plain) && this.#health?.sending(plain)) || plain;
-    let index = 0;
-    if (message.type === MessageType.heartbeat) index = this.#outgoing.indexToKeep(message.to);
-    else if (namesExpectedSnapshot(message)) index = this.#arrivals.expectedIndex;
-    return index === 0 ? message : withExpectedIndex(message, index);
   }
 
   /** Call it whenever Raft's role or leader changes, before the messages of that step are sent. */
   roleChanged(): void {
     this.#outgoing.leadershipEnded();
-    this.#followerHold.leaderChanged();
   }
 
-  /** Grows while a large message or a snapshot of that member is arriving. For the leader, a former leader's snapshot counts too. */
+  /** Grows while a large message or a snapshot of that member is arriving. */
   partialBytesFrom(id: NodeId): number {
     return (this.#transport.statistics(id)?.partialBytes ?? 0) + this.#arrivals.bytesFrom(id);
-  }
-
-  /** Whether a snapshot is on its way to that member, also from a former leader, as opposed to waiting for the disk. */
-  isSendingSnapshotTo(id: NodeId): boolean {
-    return this.#outgoing.isSendingTo(id);
   }
 
   /** Whether this member is writing a received snapshot, as opposed to waiting for its next piece. */
@@ -226,14 +201,10 @@ export class PeerLink {
     if (!this.#takesPart || messages.length === 0) return;
     for (const message of messages) {
       if (isHeartbeat(message)) this.#health?.received(message);
-      if (namesExpectedSnapshot(message)) this.#outgoing.responded(message);
+      if (message.type === MessageType.heartbeatResponse) this.#outgoing.heard(message.from);
     }
     driver.receive(messages);
-    for (const message of messages) {
-      const { type, from, snapshot } = message;
-      if (type === MessageType.heartbeat && from === driver.leader) {
-        this.#followerHold.named(expectedIndexOf(message));
-      }
+    for (const { type, snapshot } of messages) {
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
       if (type !== MessageType.snapshot || snapshot === undefined) continue;
       void incoming.delivered(snapshot.metadata.index);

@@ -15,7 +15,7 @@ export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
 export { IncomingSnapshots, type IncomingStep } from './incoming-snapshots.js';
 export { type InstallStep, SnapshotInstaller } from './install.js';
-export { FollowerHold, LogHolds } from './log-holds.js';
+export { LogHolds } from './log-holds.js';
 export { OutgoingSnapshots } from './outgoing-snapshots.js';
 export { PeerFormats } from './peer-formats.js';
 export { recoverStagedBackend } from './recovery.js';

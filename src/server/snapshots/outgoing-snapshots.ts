@@ -4,7 +4,6 @@ import type { Logger } from '../../base/logger.js';
 import { backOffMs, Scope } from '../../base/scope.js';
 import { type RaftTransport, ReceiverBusyError } from '../../peer/index.js';
 import {
-  expectedIndexOf,
   formatNodeId,
   type Message,
   type NodeId,
@@ -16,7 +15,7 @@ import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
 import { FileSnapshot, type SentState } from './file-snapshot.js';
 import { type DatabaseMembership, includesMember } from './frozen-membership.js';
-import { continues, HOLD_AFTER_MS, type LogHolds } from './log-holds.js';
+import type { LogHolds } from './log-holds.js';
 import type { PeerFormats } from './peer-formats.js';
 import type { SnapshotTraffic } from './traffic.js';
 
@@ -41,7 +40,7 @@ export interface OutgoingSnapshotDependencies {
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
   readonly isLinkBroken: (id: NodeId) => boolean;
   readonly logger: Logger;
-  readonly node: Pick<RaftView, 'matchIndex' | 'oldestIndex' | 'isReplicating'>;
+  readonly node: Pick<RaftView, 'matchIndex'>;
   readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
   /** What a member that is short of room has free for a snapshot; infinite for all others. */
@@ -56,25 +55,12 @@ interface Transfer {
   readonly ending: AbortController;
   /** Whether the member has said which format it takes. Until then, the attempt has cost nothing. */
   hasBegunReading: boolean;
-  /** Set while the snapshot is open, and with the transport. */
-  index: number | undefined;
-}
-
-/** A member's last response to this member as its leader. */
-interface LastResponse {
-  readonly atMs: number;
-  /** See `SnapshotArrivals.expectedIndex`. */
-  readonly expectedIndex: number;
 }
 
 /** What ends with the leadership. */
 class Office extends Scope {
   /** Members to which a snapshot is sent, until the result is reported to Raft. */
   readonly underWay = new Set<NodeId>();
-  /** Members that get the snapshot of an earlier term, each with the function that releases its hold of the log. */
-  readonly awaited = new Map<NodeId, (keep: boolean) => void>();
-  /** Members that get a snapshot, each with the entry after which it will need the log, until they follow. */
-  readonly needs = new Map<NodeId, number>();
   /** Number of failures in a row. */
   readonly failures = new Map<NodeId, number>();
 }
@@ -84,9 +70,7 @@ class Office extends Scope {
  * sent is the current state with its own position, which is the same or a later one. A kvorum with the same
  * data format gets LevelDB's files, every other member a bbolt file.
  *
- * A member's responses may name a snapshot that it will use in any term (`SnapshotArrivals`). When the leadership ends,
- * only that one goes on. The next leader waits for it instead of sending its own, if its log continues it. All members keep
- * their logs for that: see `FollowerHold`.
+ * When the leadership ends, so do its snapshots and pauses.
  */
 export class OutgoingSnapshots {
   readonly #electionTimeoutMs: number;
@@ -94,7 +78,8 @@ export class OutgoingSnapshots {
   readonly #transfers = new Set<Transfer>();
   /** Transfers with the pauses after them. */
   readonly #attempts = new Set<Promise<void>>();
-  readonly #responses = new Map<NodeId, LastResponse>();
+  /** When each member has last answered this one as its leader. */
+  readonly #heardMs = new Map<NodeId, number>();
   #office: Office;
 
   constructor(
@@ -111,20 +96,9 @@ export class OutgoingSnapshots {
    * once, in a later turn, unless the leadership ends first. So the transport's own report must not be passed to Raft.
    */
   send(message: Message): void {
-    const { holds, node } = this.#dependencies;
     const { to } = message;
     const office = this.#office;
-    const isFree = !office.underWay.has(to) && !office.isClosed;
-    office.awaited.get(to)?.(false);
-    office.awaited.delete(to);
-    const awaitedIndex = this.#continuedIndex(to);
-    if (isFree && awaitedIndex !== undefined) {
-      // Raft will probe the member at the index that it has asked for.
-      const index = Math.min(awaitedIndex, message.snapshot?.metadata.index ?? 0);
-      const release = holds.hold(index, () => node.matchIndex(to));
-      office.needs.set(to, awaitedIndex);
-      office.awaited.set(to, release);
-    } else if (isFree && this.#hasSlotFor(to)) {
+    if (!office.underWay.has(to) && !office.isClosed && this.#hasSlotFor(to)) {
       const attempt = this.#attempt(message, office).finally(() => this.#attempts.delete(attempt));
       this.#attempts.add(attempt);
     } else {
@@ -133,48 +107,18 @@ export class OutgoingSnapshots {
     }
   }
 
-  /** Call it for each response that may name a snapshot, before Raft gets it. */
-  responded(response: Message): void {
+  /** A member has answered a heartbeat. */
+  heard(id: NodeId): void {
     const { scope, node } = this.#dependencies;
-    const { from } = response;
-    if (node.matchIndex(from) === undefined) return;
-    this.#responses.set(from, { atMs: scope.nowMs(), expectedIndex: expectedIndexOf(response) });
-    const office = this.#office;
-    const release = office.awaited.get(from);
-    if (release === undefined || this.#continuedIndex(from) !== undefined) return;
-    office.awaited.delete(from);
-    release(true);
-    // After a success Raft probes the member, and so finds out whether the snapshot has arrived.
-    this.#report(office, from, true);
+    if (node.matchIndex(id) !== undefined) this.#heardMs.set(id, scope.nowMs());
   }
 
   /** Call it whenever the leader changes. */
   leadershipEnded(): void {
-    const office = this.#office;
+    this.#office.close();
     this.#office = new Office(this.#dependencies.scope);
-    office.close();
-    for (const release of office.awaited.values()) release(true);
-    for (const { to, index, ending } of this.#transfers) {
-      if (index !== undefined && index === this.#responses.get(to)?.expectedIndex) continue;
+    for (const { ending } of this.#transfers)
       ending.abort(new SnapshotRefusedError('this member is no longer the leader'));
-    }
-  }
-
-  /** The index after which this follower should keep its log for the snapshots of others; 0 if there are none. */
-  indexToKeep(follower: NodeId): number {
-    const { scope, node } = this.#dependencies;
-    const { needs } = this.#office;
-    for (const id of needs.keys()) {
-      const silentMs = scope.nowMs() - (this.#responses.get(id)?.atMs ?? 0);
-      if (node.isReplicating(id) || silentMs >= HOLD_AFTER_MS) needs.delete(id);
-    }
-    return needs.size === 0 || needs.has(follower) ? 0 : Math.min(...needs.values());
-  }
-
-  /** The index of the snapshot that a member expects, if the log has the entries after it. */
-  #continuedIndex(id: NodeId): number | undefined {
-    const index = this.#responses.get(id)?.expectedIndex ?? 0;
-    return continues(this.#dependencies.node, index) ? index : undefined;
   }
 
   #hasSlotFor(id: NodeId): boolean {
@@ -186,8 +130,8 @@ export class OutgoingSnapshots {
   }
 
   /** Whether a member has sent no response for an election timeout, counted from `sinceMs` at the earliest. */
-  #isSilent(id: NodeId, sinceMs = 0): boolean {
-    const heardMs = Math.max(sinceMs, this.#responses.get(id)?.atMs ?? 0);
+  #isSilent(id: NodeId, sinceMs: number): boolean {
+    const heardMs = Math.max(sinceMs, this.#heardMs.get(id) ?? 0);
     return this.#dependencies.scope.nowMs() - heardMs >= this.#electionTimeoutMs;
   }
 
@@ -198,7 +142,7 @@ export class OutgoingSnapshots {
 
   /** Raft sends no other snapshot to the member until this has reported, so a pause comes before the report. */
   async #attempt(message: Message, office: Office): Promise<void> {
-    const { scope, logger, backend } = this.#dependencies;
+    const { scope, logger } = this.#dependencies;
     const { to } = message;
     const isLinkRenewed = this.#watchLink(to);
     const transfer: Transfer = {
@@ -206,17 +150,14 @@ export class OutgoingSnapshots {
       beganMs: scope.nowMs(),
       ending: new AbortController(),
       hasBegunReading: false,
-      index: undefined,
     };
     let succeeded = false;
     office.underWay.add(to);
-    office.needs.set(to, backend.consistentIndex);
     try {
       await this.#transfer(message, transfer, office);
       succeeded = true;
       office.failures.delete(to);
     } catch (error) {
-      office.needs.delete(to);
       const fields = { 'remote-peer-id': formatNodeId(to), error: errorText(error) };
       if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
       else logger.warn('failed to send a database snapshot', fields);
@@ -248,12 +189,6 @@ export class OutgoingSnapshots {
     return roomOf(id) > backend.knownSizeBytes;
   }
 
-  /** Whether a snapshot is with the transport, or the member gets one of an earlier term. */
-  isSendingTo(id: NodeId): boolean {
-    if (this.#office.awaited.has(id)) return !this.#isSilent(id);
-    return this.#transfers.values().some(({ to, index }) => to === id && index !== undefined);
-  }
-
   /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */
   async whenIdle(): Promise<void> {
     await Promise.all(this.#attempts);
@@ -282,9 +217,6 @@ export class OutgoingSnapshots {
   async #transfer(message: Message, transfer: Transfer, office: Office): Promise<void> {
     const { scope, holds, node, traffic } = this.#dependencies;
     const { to } = message;
-    for (const { to: other, ending } of this.#transfers) {
-      if (other === to) ending.abort(new SnapshotRefusedError('a newer snapshot has begun'));
-    }
     const { ending } = transfer;
     const forget = scope.onClose(() => ending.abort(scope.signal.reason));
     const release = holds.hold(message.snapshot?.metadata.index ?? 0, () => node.matchIndex(to));
@@ -312,10 +244,8 @@ export class OutgoingSnapshots {
     try {
       const snapshot = this.#describe(database, await database.membership(), message);
       signal.throwIfAborted();
-      transfer.index = snapshot.metadata.index;
       await this.#hand({ ...message, snapshot }, database, signal);
     } finally {
-      transfer.index = undefined;
       await database.close();
     }
   }

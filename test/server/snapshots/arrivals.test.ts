@@ -10,7 +10,7 @@ import { snapshotAt } from './support.js';
 
 function createReceiver() {
   const clock = new ManualClock();
-  const driver = { term: 2, leader: 2n, committedIndex: 5, awaitsSnapshot: () => false };
+  const driver = { term: 2, committedIndex: 5 };
   const arrivals = new SnapshotArrivals(
     { electionTimeoutMs: 1000 },
     {
@@ -65,10 +65,11 @@ describe('a second snapshot of the same term', () => {
   });
 
   it('gives way with the first to that of a later term', async () => {
-    const { outcomes, offer, pass } = createReceiver();
+    const { driver, outcomes, offer, pass } = createReceiver();
     await offer(2, 10);
     await offer(2, 11);
     (await offer(3, 12)).end();
+    driver.term = 3;
     await pass(250);
     assert.deepEqual(outcomes, [
       '10: a newer snapshot has begun',

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { OutgoingSnapshot } from '../../../src/peer/index.js';
-import { PeerLink } from '../../../src/server/peer-link.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/index.js';
 import type { SimMachine } from '../../sim/member.js';
 import { SimTransport } from '../../sim/transport.js';
@@ -70,19 +69,10 @@ async function startSnapshot(test: TestContext, { sendOn = false }: Senders = {}
     await cluster.until(hasCaughtUp);
     return scheduler.nowMs - startMs;
   }
-  return { ...scene, pieceMs, sent, outcomes, hasCaughtUp, write, catchUpMs };
+  return { ...scene, pieceMs, sent, outcomes, write, catchUpMs };
 }
 
-/** Resolves when the second snapshot, from `third`, has been on its way for two seconds. */
-async function startSecondSnapshot(test: TestContext) {
-  const scene = await startSnapshot(test);
-  await scene.cluster.lead(scene.third);
-  await scene.write(2000, scene.third);
-  assert.deepEqual(scene.outcomes, ['ended', 'on its way']);
-  return scene;
-}
-
-describe('at the first change of the leader', () => {
+describe('at a change of the leader', () => {
   for (const sendOn of [false, true]) {
     it(`the snapshot ends and the next begins, if its sender ${sendOn ? 'sends on' : 'gives up'}`, async (test) => {
       const { cluster, third, outcomes, catchUpMs } = await startSnapshot(test, { sendOn });
@@ -109,7 +99,7 @@ describe('at the first change of the leader', () => {
     assert.equal(sent[0]?.signal?.aborted, true);
   });
 
-  it('a snapshot that has arrived and is being staged is used, since the next leader has kept its log', async (test) => {
+  it('a snapshot that has arrived and is being staged is used', async (test) => {
     const { save } = IncomingSnapshots.prototype;
     const arrived = Promise.withResolvers<void>();
     const staged = Promise.withResolvers<void>();
@@ -119,73 +109,22 @@ describe('at the first change of the leader', () => {
       await staged.promise;
     }
     test.mock.method(IncomingSnapshots.prototype, 'save', saveSlowly);
-    const { cluster, third, outcomes, write, catchUpMs } = await startSnapshot(test);
-    await write(2000, third);
+    const { cluster, third, catchUpMs } = await startSnapshot(test);
     await cluster.settle(arrived.promise);
     await cluster.run(500);
     await cluster.lead(third);
-    await write(5000, third);
+    await cluster.run(2000);
     staged.resolve();
     assert.ok((await catchUpMs()) < 1000);
-    assert.deepEqual(outcomes, ['stored']);
   });
 });
 
-describe('at further changes of the leader', () => {
-  it('the snapshot goes on and is used, while writes go on and logs are truncated', async (test) => {
-    const scene = await startSecondSnapshot(test);
-    const { cluster, leader, third, outcomes, write, hasCaughtUp } = scene;
-    for (const next of [leader, third, leader, third, leader]) {
-      await cluster.lead(next);
-      await write(4000, next);
-    }
-    assert.deepEqual(outcomes, ['ended', 'stored']);
-    assert.ok(hasCaughtUp());
-  });
-
-  it("the follower counts the former leader's bytes as progress with the new one", async (test) => {
-    const { cluster, leader, follower } = await startSecondSnapshot(test);
-    await cluster.lead(leader);
-    await cluster.run(500);
-    const { peers } = serverOf(follower).raft;
-    const before = peers.partialBytesFrom(serverOf(leader).memberId);
-    await cluster.run(500);
-    assert.ok(peers.partialBytesFrom(serverOf(leader).memberId) > before);
-    assert.ok(serverOf(leader).raft.peers.isSendingSnapshotTo(serverOf(follower).memberId));
-  });
-
-  it('the leader sends its own after an election timeout in which the sender has stalled', async (test) => {
-    const { cluster, leader, third, pieceMs, outcomes } = await startSecondSnapshot(test);
-    await cluster.lead(leader);
-    await cluster.run(2000);
-    pieceMs.set(third.name, 60_000);
-    await cluster.run(2000);
-    assert.equal(outcomes.length, 3);
-    await cluster.run(SNAPSHOT_MS);
-    assert.equal(outcomes[2], 'stored');
-  });
-
-  it('a leader that does not wait, as an etcd, ends the snapshot with its own', async (test) => {
-    const { cluster, leader, outcomes, catchUpMs } = await startSecondSnapshot(test);
-    const { memberId } = serverOf(leader);
-    const { deliver } = PeerLink.prototype;
-    const deliverPlain: typeof deliver = function (this: PeerLink, messages) {
-      const plain = messages.map((each) =>
-        each.to === memberId ? { ...each, snapshot: undefined } : each,
-      );
-      deliver.call(this, plain);
-    };
-    test.mock.method(PeerLink.prototype, 'deliver', deliverPlain);
-    await cluster.lead(leader);
-    assert.ok((await catchUpMs()) < SNAPSHOT_MS + 1000);
-    assert.deepEqual(outcomes, ['ended', 'ended', 'stored']);
-  });
-});
-
-it('the other followers truncate their logs again once the receiver has caught up', async (test) => {
-  const { cluster, third, write, catchUpMs } = await startSnapshot(test);
-  await catchUpMs();
-  const { lastIndex } = serverOf(third).raft.driver.node;
+it('a slow sender is not waited for, however often the leader has changed', async (test) => {
+  const { cluster, leader, third, pieceMs, outcomes, write, catchUpMs } = await startSnapshot(test);
+  pieceMs.set(third.name, 4 * PIECE_MS);
+  await cluster.lead(third);
   await write(2000, third);
-  await cluster.until(() => serverOf(third).raft.driver.node.oldestIndex > lastIndex);
+  await cluster.lead(leader);
+  assert.ok((await catchUpMs()) < SNAPSHOT_MS + 1000);
+  assert.deepEqual(outcomes, ['ended', 'ended', 'stored']);
 });

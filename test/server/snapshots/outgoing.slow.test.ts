@@ -6,12 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { type OutgoingSnapshot, ReceiverBusyError } from '../../../src/peer/index.js';
-import {
-  createMessage,
-  type Message,
-  MessageType,
-  withExpectedIndex,
-} from '../../../src/raft/index.js';
+import { type Message, MessageType } from '../../../src/raft/index.js';
 import {
   IncomingSnapshots,
   LogHolds,
@@ -64,7 +59,7 @@ async function createSender(test: TestContext) {
     isLinkBroken: false,
     refusesConnections: false,
   };
-  const node = { matchIndex: () => member.matchIndex, oldestIndex: 1, isReplicating: () => false };
+  const node = { matchIndex: () => member.matchIndex };
   /** Members in it never say which format they take, so their snapshots stay unopened. */
   const mute = new Set<bigint>();
   const asked: bigint[] = [];
@@ -92,10 +87,6 @@ async function createSender(test: TestContext) {
       reportSnapshot: (id, succeeded) => void reports.push(`${id} ${succeeded}`),
     },
   );
-  const respond = (from: bigint, expectedIndex = 0): void => {
-    const response = createMessage({ type: MessageType.heartbeatResponse, from });
-    outgoing.responded(withExpectedIndex(response, expectedIndex));
-  };
   /** Fails one attempt; resolves when the pause after it has begun. */
   async function fail(error: Error): Promise<void> {
     const attempt = sent.length + 1;
@@ -111,8 +102,8 @@ async function createSender(test: TestContext) {
     await reportsAfter(clock, reports, reports.length + 1);
     return clock.nowMs() - startMs;
   }
-  const parts = { backend, clock, holds, member, node, mute, asked, sent, reports, outgoing };
-  return { ...parts, respond, fail, pauseMsAfter };
+  const parts = { backend, clock, holds, member, mute, asked, sent, reports, outgoing };
+  return { ...parts, fail, pauseMsAfter };
 }
 
 /** What Raft wants sent: the state at an index that it remembers. */
@@ -286,13 +277,13 @@ describe('a snapshot on its way out', () => {
   });
 
   it('does not wait for the slots of members that are silent', async (test) => {
-    const { clock, mute, asked, outgoing, respond } = await createSender(test);
+    const { clock, mute, asked, outgoing } = await createSender(test);
     for (const id of [2n, 3n, 4n]) mute.add(id);
     for (const id of mute) outgoing.send(snapshotMessage(id, 10));
     for (const answering of [[2n, 3n], [2n]]) {
       assert.deepEqual(asked, [2n, 3n]);
       clock.advance(1000);
-      for (const id of answering) respond(id);
+      for (const id of answering) outgoing.heard(id);
       outgoing.send(snapshotMessage(4n, 10));
     }
     assert.deepEqual(asked, [2n, 3n, 4n]);
@@ -361,40 +352,15 @@ describe('when the leadership ends', () => {
     );
   });
 
-  for (const isNamed of [true, false]) {
-    it(`a snapshot ${isNamed ? 'goes on if' : 'ends unless'} its receiver has named it, and the log is kept`, async (test) => {
-      const { sent, holds, outgoing, respond } = await createSender(test);
-      outgoing.send(snapshotMessage(MEMBER, 10));
-      await until(() => sent.length === 1);
-      respond(MEMBER, isNamed ? database.index : 0);
-      outgoing.leadershipEnded();
-      assert.equal(sent[0]?.signal?.aborted, !isNamed);
-      sent[0]?.closed(new Error('connection closed'));
-      await outgoing.whenIdle();
-      assert.equal(holds.lowest, 10);
-    });
-  }
-});
-
-describe("a member that gets a former leader's snapshot", () => {
-  it('is waited for, with the log after that snapshot', async (test) => {
-    const { asked, holds, reports, outgoing, respond } = await createSender(test);
-    respond(MEMBER, 7);
+  it('a snapshot on its way ends, and the log is kept in case it has arrived', async (test) => {
+    const { sent, holds, outgoing } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 10));
-    respond(MEMBER, 7);
-    await turns(5);
-    assert.deepEqual([asked, reports, holds.lowest], [[], [], 7]);
-    respond(MEMBER);
-    assert.deepEqual([asked, reports, holds.lowest], [[], [`${MEMBER} true`], 7]);
-  });
-
-  it('gets a new one at once if the log does not continue it', async (test) => {
-    const { node, mute, asked, outgoing, respond } = await createSender(test);
-    mute.add(MEMBER);
-    node.oldestIndex = 9;
-    respond(MEMBER, 7);
-    outgoing.send(snapshotMessage(MEMBER, 10));
-    assert.deepEqual(asked, [MEMBER]);
+    await until(() => sent.length === 1);
+    outgoing.leadershipEnded();
+    assert.equal(sent[0]?.signal?.aborted, true);
+    sent[0]?.closed(new Error('connection closed'));
+    await outgoing.whenIdle();
+    assert.equal(holds.lowest, 10);
   });
 });
 
