@@ -61,8 +61,8 @@ export class Followers {
     return haveAnswered;
   }
 
-  isMissed(id: NodeId): boolean {
-    return (this.#followers.get(id)?.missedTicks ?? 0) > 0;
+  missedTicks(id: NodeId): number {
+    return this.#followers.get(id)?.missedTicks ?? 0;
   }
 
   clear(): void {

@@ -186,8 +186,9 @@ export class Health {
     const { driver, tests } = this.#dependencies;
     const isConnected = this.#isConnected(id);
     if (!tests.areAsked && (this.#newLeaderTicks > 0 || !this.hasLeader)) return false;
-    if (driver.node.isLeader)
-      return this.#followers.isMissed(id) && (isConnected || tests.areAsked);
+    // A leader waits, because its own link may only be full, and tests would fill it further.
+    const patienceTicks = tests.areAsked ? 0 : isConnected ? this.#options.electionTicks : Infinity;
+    if (driver.node.isLeader) return this.#followers.missedTicks(id) > patienceTicks;
     // Entries show whether the leader's link works, but not whether the leader can be dialed.
     if (id === driver.node.leader) return tests.areAsked && !isConnected;
     return isConnected && (tests.areAsked || this.#isMissed(id) || this.#waivesPriority);
