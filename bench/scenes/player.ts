@@ -32,6 +32,8 @@ export interface Job {
 
 /** Of writes, and also of reads, at each member. */
 const CALLS_PER_SECOND = 2;
+/** By then the members have probed each other, and so have the connections of a cluster that has run for long. */
+const SETTLE_MS = 6000;
 const RENEWED_TTL_SECONDS = 10;
 const ABANDONED = { id: 1000n, ttl: 15, key: Buffer.from('/abandoned') };
 const LOOK = { everyMs: 200, timeoutMs: 1000 };
@@ -112,6 +114,7 @@ async function play(cleanup: Cleanup, job: Job): Promise<Outcome> {
   useEthernetPackets();
   const cluster = await startCluster(cleanup, job);
   const trouble = new Trouble(job.scene, cluster, await cluster.waitForLeader());
+  await delay(SETTLE_MS);
   if (lag !== undefined) await trouble.leaveBehind(lag);
   console.log('ready');
   await text(process.stdin);

@@ -61,6 +61,8 @@ interface Transfer {
 class Office extends Scope {
   /** Members to which a snapshot is sent, until the result is reported to Raft. */
   readonly underWay = new Set<NodeId>();
+  /** Members that could not be asked for their format. That costs nothing, so Raft tries again with the next heartbeat. */
+  readonly unasked = new Set<NodeId>();
   /** Number of failures in a row. */
   readonly failures = new Map<NodeId, number>();
 }
@@ -159,12 +161,15 @@ export class OutgoingSnapshots {
       office.failures.delete(to);
     } catch (error) {
       const fields = { 'remote-peer-id': formatNodeId(to), error: errorText(error) };
+      const isRepeated = !transfer.hasBegunReading && office.unasked.has(to);
       if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
-      else logger.warn('failed to send a database snapshot', fields);
-      const counts = transfer.hasBegunReading && !(error instanceof ReceiverBusyError);
-      if (counts) await this.#pause(to, office, isLinkRenewed);
-      else await office.sleep(PAUSES.firstMs).catch(() => {});
+      else if (!isRepeated) logger.warn('failed to send a database snapshot', fields);
+      if (!transfer.hasBegunReading) office.unasked.add(to);
+      else if (error instanceof ReceiverBusyError)
+        await office.sleep(PAUSES.firstMs).catch(() => {});
+      else await this.#pause(to, office, isLinkRenewed);
     }
+    if (transfer.hasBegunReading) office.unasked.delete(to);
     office.underWay.delete(to);
     this.#report(office, to, succeeded);
   }

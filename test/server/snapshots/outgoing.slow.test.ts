@@ -264,13 +264,11 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseMsAfter(new Error('connection closed')), 1000);
   });
 
-  it('is tried again after a second while its receiver cannot be asked, which reads nothing', async (test) => {
-    const { clock, member, reports, outgoing } = await createSender(test);
+  it('is tried again without a pause while its receiver cannot be asked, which reads nothing', async (test) => {
+    const { member, reports, outgoing } = await createSender(test);
     member.refusesConnections = true;
     for (let attempt = 1; attempt <= 4; attempt++) {
       outgoing.send(snapshotMessage(MEMBER, 10));
-      await turns();
-      clock.advance(1000);
       await turns();
       assert.equal(reports.length, attempt);
     }
