@@ -7,7 +7,6 @@ import { eventFields } from '../base/log-events.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
 import { type Random, systemRandom } from '../base/random.js';
-import { Scope } from '../base/scope.js';
 import { type Config, startFailed } from '../config/index.js';
 import { hasLog } from '../config/load.js';
 import { discoverCluster, type Resolver, systemResolver } from '../discovery/index.js';
@@ -148,9 +147,6 @@ export async function startMember(
   // A repair may be waiting for the backup when the stop comes.
   const closeStorage = (): void => storage?.close?.();
   repairs.signal.addEventListener('abort', closeStorage);
-  // A start may wait for the other members until its certificate is replaced.
-  const opening = new Scope(clock);
-  tlsToPeers.follow(opening);
   try {
     surroundings = surroundingsOf(config, sockets, { peerTls, clientTls, clock });
     const unmade = anyOf([
@@ -204,10 +200,8 @@ export async function startMember(
     await closeAll(sockets);
     throw error;
   } finally {
-    opening.close();
     repairs.signal.removeEventListener('abort', closeStorage);
   }
-  tlsToPeers.follow(server.scope);
   warnOfOpenPeerPort(sockets.peers.served, requiresClientCertificates(peerTls), {
     auth: server.auth,
     logger: log,

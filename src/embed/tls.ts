@@ -3,7 +3,6 @@ import { withCause } from '../base/errors.js';
 import { certificateDirectory } from '../base/layout.js';
 import { isLocalUrl } from '../base/local-url.js';
 import type { Logger } from '../base/logger.js';
-import type { Scope } from '../base/scope.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
 import type { PeerTls, PeerUrl } from '../peer/index.js';
 import {
@@ -134,10 +133,7 @@ export function acceptTls(
  * Creates TLS connections to `https` URLs of other members.
  * @throws StartError
  */
-export function connectTls(
-  tls: TlsOptions,
-  dependencies: TlsDependencies,
-): PeerTls & Pick<TlsConnector, 'follow'> {
+export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): PeerTls {
   const connect = (): TlsConnector => new TlsConnector(tls, dependencies);
   // Check the files now, at the start. If no files are configured, wait for the first TLS connection, because
   // OpenSSL needs 20 ms to read the system's CAs.
@@ -145,13 +141,13 @@ export function connectTls(
     (path) => path !== '',
   );
   let connector = hasFiles ? translateErrors(connect) : undefined;
-  const optionsFor: PeerTls = (url) => {
+  return (url) => {
     connector ??= connect();
+    const files = connector;
     const { host, port, socketPath } = url;
     const address = socketPath === undefined ? { host, port } : { path: socketPath };
-    return { dial: connector.dialer(nameOf(url), address) };
+    return { dial: files.dialer(nameOf(url), address), refresh: () => files.refresh() };
   };
-  return Object.assign(optionsFor, { follow: (scope: Scope) => connector?.follow(scope) });
 }
 
 /**

@@ -15,6 +15,8 @@ import type { PeerUrl } from './peer-url.js';
 export interface PeerTlsOptions {
   /** Opens the connection and checks the server; by default `tls.connect`. */
   readonly dial?: (options: ConnectionOptions) => TLSSocket;
+  /** Awaited before each new connection, so that it has the newest certificates. */
+  readonly refresh?: () => Promise<void>;
 }
 
 /** Returns the options for the next connection to a URL. Certificates may change while the server runs. */
@@ -114,17 +116,26 @@ export class NodePeerConnector implements PeerConnector {
         : dialing(new HttpAgent());
       return requestOver(this.#opener(url), httpRequest, { ...options, agent });
     }
-    const { dial = connect } = this.#tls(url);
+    const { dial = connect, refresh } = this.#tls(url);
     const agent = reuseConnection
       ? this.#httpsAgents.getOrInsertComputed(isBulk, () => dialing(new HttpsAgent(POOL)))
       : dialing(new HttpsAgent());
-    const secure = requestOver(this.#opener(url, dial), httpsRequest, { ...options, agent });
+    const secure = requestOver(this.#opener(url, dial, refresh), httpsRequest, {
+      ...options,
+      agent,
+    });
     return secure.on('error', (error) => explainClosedConnection(secure, error));
   }
 
-  #opener(url: PeerUrl, secure?: PeerTlsOptions['dial']): Attempt {
+  #opener(
+    url: PeerUrl,
+    secure?: PeerTlsOptions['dial'],
+    refresh?: PeerTlsOptions['refresh'],
+  ): Attempt {
     const { socketPath: path, host } = url;
     return async (signal) => {
+      if (refresh !== undefined) await refresh();
+      signal.throwIfAborted();
       if (path !== undefined) return secure?.({ path }) ?? connectPlain(path);
       const socket = await this.#dialer.dial(url, signal);
       try {

@@ -49,9 +49,14 @@ export class TlsConnector {
     );
   }
 
-  /** Reloads changed files, until `scope` closes. */
+  /** Reloads changed files. It does not wait long for a disk that hangs. */
+  refresh(): Promise<void> {
+    return this.#context.refresh();
+  }
+
+  /** For a client that cannot {@link refresh} before it dials: does so until `scope` closes. */
   follow(scope: Pick<Scope, 'every'>): void {
-    scope.every(REFRESH_MS, () => this.#context.refresh());
+    scope.every(REFRESH_MS, () => this.refresh());
   }
 
   /**
