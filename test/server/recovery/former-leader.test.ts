@@ -1,10 +1,11 @@
+import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { temporaryDirectory } from '../../support/directories.js';
-import { turns, until } from '../../support/wait.js';
+import { until } from '../../support/wait.js';
 import { dataDirectoryIn, etcdDatabase } from '../snapshots/support.js';
 import { Follower, putEntry } from './follower.js';
 
-test('the snapshot of a former leader does not stay on the disk', {
+test('the snapshot of a former leader is refused before it reaches the disk', {
   timeout: 30_000,
 }, async (context) => {
   const follower = await Follower.open(dataDirectoryIn(temporaryDirectory(context)));
@@ -13,7 +14,9 @@ test('the snapshot of a former leader does not stay on the disk', {
   await follower.append({ term: 3, log: [...bootstrapEntries, putEntry(4, 3)] }, 3, 4, 4);
   const database = etcdDatabase('3.7.1');
   const { staging } = follower.data;
-  await follower.receiveSnapshot(2, database, database.bytes);
-  while ((await staging.indexes()).length > 0) await turns();
+  await assert.rejects(follower.receiveSnapshot(2, database, database.bytes), {
+    message: 'its sender is no longer the leader',
+  });
+  assert.deepEqual(await staging.indexes(), []);
   await follower.stop();
 });
