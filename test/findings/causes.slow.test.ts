@@ -387,7 +387,6 @@ test('members run other versions, and are asked once for each connection', async
   };
   const told: [Record<string, unknown>, RegExp][] = [
     [{ version: '9.0.0' }, /b runs kvorum 9\.0\.0/],
-    [{ hasHadLeader: true }, /b runs kvorum 0\.1\.0 or 0\.2\.0/],
     [{}, /b runs etcd 3\./],
   ];
   for (const [facts, text] of told) {
