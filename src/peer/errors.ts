@@ -36,11 +36,6 @@ export class PeerRequestError extends Error {
   }
 }
 
-/** The receiver of a snapshot is occupied with others. Nothing is wrong with this one, or with the link. */
-export class ReceiverBusyError extends Error {
-  override readonly name = 'ReceiverBusyError';
-}
-
 /** The text is not a valid peer URL. */
 export class PeerUrlError extends Error {
   override readonly name = 'PeerUrlError';

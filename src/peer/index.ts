@@ -11,7 +11,7 @@ export {
   parseMembers,
 } from './cluster-queries.js';
 export { NodePeerConnector, type PeerTls } from './connector.js';
-export { PeerRequestError, PeerUrlError, ReceiverBusyError } from './errors.js';
+export { PeerRequestError, PeerUrlError } from './errors.js';
 export { callOf, parseId } from './headers.js';
 export { LINK_PATH, linkTestAnswer } from './link-test.js';
 export {

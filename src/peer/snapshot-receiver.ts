@@ -6,7 +6,7 @@ import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type Message, MessageType } from '../raft/index.js';
 import { sendErrorAndClose } from './answers.js';
 import type { PeerContext } from './context.js';
-import { FrameTruncatedError, PeerProtocolError, ReceiverBusyError } from './errors.js';
+import { FrameTruncatedError, PeerProtocolError } from './errors.js';
 import { messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
 
@@ -79,8 +79,7 @@ export class SnapshotReceiver {
       await handlers.saveSnapshot(message, body.database());
       if (!body.isComplete) throw new PeerProtocolError('the database was not read to its end');
     } catch (error) {
-      const status = error instanceof ReceiverBusyError ? 503 : 500;
-      this.#refuse(response, status, `failed to save KV snapshot (${errorText(error)})`, fields);
+      this.#refuse(response, 500, `failed to save KV snapshot (${errorText(error)})`, fields);
       return;
     }
     if (this.#isStopped) return;

@@ -4,7 +4,7 @@ import { formatBytes } from '../base/go/bytes.js';
 import { formatDuration } from '../base/go/duration.js';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerContext } from './context.js';
-import { PeerRequestError, ReceiverBusyError } from './errors.js';
+import { PeerRequestError } from './errors.js';
 import { introduction } from './headers.js';
 import { encodeMessageFrame } from './message-stream.js';
 import type { OutgoingSnapshot } from './options.js';
@@ -65,7 +65,7 @@ export class SnapshotSender {
       await this.#post(snapshot, url);
     } catch (error) {
       const failure = error instanceof Error ? error : new PeerRequestError(errorText(error));
-      snapshot.closed(saysBusy(failure) ? new ReceiverBusyError(failure.message) : failure);
+      snapshot.closed(failure);
       if (this.#scope.isClosed || snapshot.signal?.aborted) return;
       logger.warn('failed to send database snapshot', { ...fields, error: failure.message });
       this.#failed(failure, url);
@@ -173,12 +173,6 @@ export class SnapshotSender {
       progress.atMs = this.#context.clock.nowMs();
     }
   }
-}
-
-/** kvorum 0.6.0 answers with status 500 while it receives another snapshot, so only its text tells. */
-function saysBusy(error: Error): boolean {
-  if (!(error instanceof PeerRequestError)) return false;
-  return error.status === 503 || error.body.includes('another database snapshot is being received');
 }
 
 /** Resolves when the socket has taken the chunk, whose buffer may then be used again. */

@@ -1,10 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import {
-  type OutgoingSnapshot,
-  type PeerTransportOptions,
-  ReceiverBusyError,
-} from '../../src/peer/index.js';
+import type { OutgoingSnapshot, PeerTransportOptions } from '../../src/peer/index.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { until } from '../support/wait.js';
 import { TcpProxy } from './support/tcp-proxy.js';
@@ -356,22 +352,6 @@ describe('snapshots', DEFAULTS, () => {
     assert.equal(await closed.promise, reason);
     await until(() => b.snapshotFailures === 1);
     assert.deepEqual(a.unreachable, []);
-  });
-
-  test('tell a busy receiver from one that has failed', async (t) => {
-    const { a, b } = await pair(t);
-    const ofLastRelease = new Error('another database snapshot is being received');
-    const areBusy: boolean[] = [];
-    for (const error of [new ReceiverBusyError('busy'), ofLastRelease, new Error('no space')]) {
-      b.saveSnapshot = async (_message, database) => {
-        await Array.fromAsync(database);
-        throw error;
-      };
-      const closed = Promise.withResolvers<Error | undefined>();
-      a.transport.sendSnapshot(outgoing(pieces(1, 1), closed.resolve));
-      areBusy.push((await closed.promise) instanceof ReceiverBusyError);
-    }
-    assert.deepEqual(areBusy, [true, true, false]);
   });
 
   test('may come in pieces that share one buffer', async (t) => {

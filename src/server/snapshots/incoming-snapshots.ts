@@ -2,7 +2,6 @@ import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { ReceiverBusyError } from '../../peer/index.js';
 import { type Disk, type DiskFile, promised } from '../../storage/disk.js';
 import { roomGuard, roomIn } from '../../storage/free-bytes.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
@@ -67,7 +66,7 @@ export class IncomingSnapshots {
   /**
    * Reads a database to its end, and stages its state. If the promise rejects, nothing is left behind. It
    * rejects with SnapshotRefusedError if another snapshot is being received or the database is not the
-   * expected one, with ReceiverBusyError if others must be installed first, with BoltCorruptError or BackendError, or with the error of the sender or the disk.
+   * expected one, with BoltCorruptError or BackendError, or with the error of the sender or the disk.
    */
   async save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
     if (this.#stopping.signal.aborted) throw new SnapshotRefusedError('the member is stopping');
@@ -84,8 +83,8 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Raft has received the message of the snapshot at `index`. If it does not need the snapshot,
-   * nobody would install the staged backend, which may be large. So it is removed. Never rejects.
+   * Raft has received the message of the snapshot at `index`. If it does not need the snapshot, nobody would install
+   * the staged backend, which may be large. So it is removed. Never rejects.
    */
   delivered(index: number): Promise<void> {
     if (index === this.#lastStaged) this.#lastStaged = 0;
@@ -187,7 +186,9 @@ export class IncomingSnapshots {
     const others = (await staging.indexes()).filter((staged) => staged !== index);
     const awaited = others.filter((staged) => driver.awaitsSnapshot(staged));
     if (awaited.length >= MAX_AWAITED) {
-      throw new ReceiverBusyError(`snapshots at ${awaited.join(' and ')} must be installed first`);
+      throw new SnapshotRefusedError(
+        `snapshots at ${awaited.join(' and ')} must be installed first`,
+      );
     }
     // Raft may be about to learn about the last one, so keep it.
     await staging.clean([...awaited, this.#lastStaged, index]);

@@ -2,7 +2,7 @@ import { errorText } from '../../base/errors.js';
 import { knob } from '../../base/knob.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, Scope } from '../../base/scope.js';
-import { type RaftTransport, ReceiverBusyError } from '../../peer/index.js';
+import type { RaftTransport } from '../../peer/index.js';
 import {
   formatNodeId,
   type Message,
@@ -164,10 +164,8 @@ export class OutgoingSnapshots {
       const isRepeated = !transfer.hasBegunReading && office.unasked.has(to);
       if (office !== this.#office) logger.info('ended a snapshot of an earlier term', fields);
       else if (!isRepeated) logger.warn('failed to send a database snapshot', fields);
-      if (!transfer.hasBegunReading) office.unasked.add(to);
-      else if (error instanceof ReceiverBusyError)
-        await office.sleep(PAUSES.firstMs).catch(() => {});
-      else await this.#pause(to, office, isLinkRenewed);
+      if (transfer.hasBegunReading) await this.#pause(to, office, isLinkRenewed);
+      else office.unasked.add(to);
     }
     if (transfer.hasBegunReading) office.unasked.delete(to);
     office.underWay.delete(to);

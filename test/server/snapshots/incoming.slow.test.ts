@@ -6,7 +6,6 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { ReceiverBusyError } from '../../../src/peer/index.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
 import {
   IncomingSnapshots,
@@ -217,7 +216,7 @@ describe('databases on their way in', () => {
     for (const index of [1, 3, 4, 5]) await save(index);
     assert.deepEqual(await staging.indexes(), [1, 4, 5]);
     awaitedUpTo = 4;
-    await assert.rejects(save(6), ReceiverBusyError);
+    await assert.rejects(save(6), SnapshotRefusedError);
     assert.deepEqual(await staging.indexes(), [1, 4, 5]);
   });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { type OutgoingSnapshot, ReceiverBusyError } from '../../../src/peer/index.js';
+import type { OutgoingSnapshot } from '../../../src/peer/index.js';
 import { type Message, MessageType } from '../../../src/raft/index.js';
 import {
   IncomingSnapshots,
@@ -254,14 +254,6 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseSeconds({ isLinkBroken: true }, { isLinkBroken: false }), 4);
     member.isLinkBroken = true;
     assert.equal(await pauseSeconds({ isLinkBroken: false }), 1);
-  });
-
-  it('is tried again after a second while its receiver is busy, which is no failure', async (test) => {
-    const { pauseMsAfter } = await createSender(test);
-    for (let attempt = 1; attempt <= 3; attempt++) {
-      assert.equal(await pauseMsAfter(new ReceiverBusyError('busy')), 1000);
-    }
-    assert.equal(await pauseMsAfter(new Error('connection closed')), 1000);
   });
 
   it('is tried again without a pause while its receiver cannot be asked, which reads nothing', async (test) => {
