@@ -330,18 +330,22 @@ test('a former leader does not delete the key of a Lock that its client has sinc
   assert.deepEqual(await keys(), ['lock/7']);
 });
 
-test('a member that stops answers a waiting Lock only when its key is deleted', async () => {
-  const { cluster, follower, lock } = await withHeldLock();
-  const endings: unknown[] = [];
-  lock(follower, undefined, (reason) =>
-    endings.push([reason, serverOf(follower).store.keyState('lock/7')]),
-  );
-  await cluster.run(100);
-  cluster.network.delayMs = () => 20;
-  follower.service?.candidates.stop();
-  await cluster.until(() => endings.length > 0);
-  assert.deepEqual(endings, [['etcdserver: server stopped', undefined]]);
-});
+for (const count of [1, 2]) {
+  test(`a member that stops answers ${count} waiting Locks of a lease only when their key is deleted`, async () => {
+    const { cluster, follower, lock } = await withHeldLock();
+    const endings: unknown[] = [];
+    for (let call = 0; call < count; call++) {
+      lock(follower, undefined, (reason) =>
+        endings.push([reason, serverOf(follower).store.keyState('lock/7')]),
+      );
+    }
+    await cluster.run(100);
+    cluster.network.delayMs = () => 20;
+    follower.service?.candidates.stop();
+    await cluster.until(() => endings.length === count);
+    assert.deepEqual(endings, Array(count).fill(['etcdserver: server stopped', undefined]));
+  });
+}
 
 test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {
   const { cluster, follower, third, lock, keys, writeFor } = await withHeldLock({

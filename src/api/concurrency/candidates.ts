@@ -46,6 +46,8 @@ interface SharedKey {
    */
   isOwnKey: boolean;
   takeBack?: () => Promise<void>;
+  /** Resolves when the last call has ended, and its deletion of the key too. */
+  readonly released: PromiseWithResolvers<void>;
 }
 
 /** One waiting call. */
@@ -151,19 +153,22 @@ export class Candidates {
     key: string,
     act: (shared: SharedKey) => Promise<Result>,
   ): Promise<Result> {
-    const shared: SharedKey = this.#keys.get(key) ?? { calls: 0, isOwnKey: false };
+    const shared: SharedKey = this.#keys.get(key) ?? {
+      calls: 0,
+      isOwnKey: false,
+      released: Promise.withResolvers(),
+    };
     this.#keys.set(key, shared);
     shared.calls++;
     try {
       return await act(shared);
     } finally {
       shared.calls--;
-      if (shared.calls === 0) this.#keys.delete(key);
-      if (shared.calls === 0 && shared.isOwnKey) {
-        const deletion = this.#takeBack(shared);
-        if (this.#isStopping && this.#server.hasRecentLeader) await deletion;
-        else if (this.#isLeaving) await this.#awaitBriefly(deletion);
+      if (shared.calls === 0) {
+        this.#keys.delete(key);
+        shared.released.resolve(shared.isOwnKey ? this.#takeBack(shared) : undefined);
       }
+      if (shared.isOwnKey && this.#isLeaving) await this.#awaitDeletion(shared.released.promise);
     }
   }
 
@@ -174,7 +179,8 @@ export class Candidates {
     this.#takeBackCount--;
   }
 
-  async #awaitBriefly(deletion: Promise<void>): Promise<void> {
+  async #awaitDeletion(deletion: Promise<void>): Promise<void> {
+    if (this.#isStopping && this.#server.hasRecentLeader) return await deletion;
     const { promise: timeout, resolve } = Promise.withResolvers<void>();
     const cancel = this.#server.scope.setTimeout(resolve, TAKE_BACK_WAIT_MS);
     await Promise.race([deletion, timeout]);
