@@ -140,6 +140,7 @@ class Prospects {
       Number(this.commits(member)),
       -member.intake,
       member.room,
+      Number(!member.isBehind),
       Number(this.#situation.lapses.isWell(member.id)),
       this.#servedBy(member).length,
       Number(member.id !== this.#situation.failedId),

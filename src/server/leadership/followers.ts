@@ -65,10 +65,6 @@ export class Followers {
     return this.#followers.get(id)?.missedTicks ?? 0;
   }
 
-  clear(): void {
-    this.#followers.clear();
-  }
-
   /** The health to assume for a member that sends no report. */
   assume({ id, isLearner }: Member, isHeard: boolean): MemberHealth {
     const isOut = this.#dependencies.others.all.find((other) => other.id === id)?.isOutOfService;

@@ -55,7 +55,7 @@ export class Health {
   report: HealthReport | undefined;
   readonly #options: HealthOptions;
   readonly #dependencies: HealthDependencies;
-  readonly #followers: Followers;
+  #followers: Followers;
   /** The members whose next heartbeat or response gets a report. */
   #due = new Set<NodeId>();
   #term = 0;
@@ -176,7 +176,7 @@ export class Health {
     this.#term = term;
     this.#newLeaderTicks = this.#options.electionTicks / 2 + 1;
     this.report = undefined;
-    this.#followers.clear();
+    this.#followers = new Followers(this.#options.electionTicks, this.#dependencies);
     this.#rest.ticks = 0;
     this.#due.clear();
   }

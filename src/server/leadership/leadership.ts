@@ -138,22 +138,23 @@ export class Leadership {
   }
 
   /**
-   * Chooses a successor of the leader `id`. Only the leader can ask for tests, so other members choose without them.
-   * The leader gives up only after two ticks, because a new leader knows nothing about the others until then.
+   * Chooses a successor of the leader `id`. The leader waits for the tests of the best one; other members cannot ask for tests.
+   * It gives up only after two ticks, because a new leader knows nothing about the others until then.
    */
   async #successorOf(id: bigint): Promise<Choice | undefined> {
     const { scope, node, tests } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
-    const lastChance = (): Choice | undefined =>
-      this.#choose({ mustGo: true, isLastChance: true })[0];
+    const best = (given: Partial<Situation>): Choice | undefined =>
+      this.#choose({ mustGo: true, ...given })[0];
     for (let ticks = 0; node.isLeader && node.leader === id; ticks++) {
-      const [choice] = this.#choose({ mustGo: true, isTested: true });
-      if (choice !== undefined) return choice;
-      if (ticks > electionTicks + 2 || (ticks >= 2 && lastChance() === undefined)) break;
+      const choice = best({ isTested: true });
+      const isLate = ticks > electionTicks + 2;
+      if (choice !== undefined && (isLate || choice.id === best({})?.id)) return choice;
+      if (isLate || (ticks >= 2 && best({ isLastChance: true }) === undefined)) break;
       tests.ask();
       await scope.sleep(tickMs);
     }
-    return lastChance();
+    return best({ isLastChance: true });
   }
 
   /** An etcd does not hand over for a priority, but it does when it is asked. Large messages must pass to all voters. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Member } from '../../../src/membership/index.js';
-import type { MemberHealth } from '../../../src/proto/generated/healthpb.js';
+import { Intake, type MemberHealth, WalSpeed } from '../../../src/proto/generated/healthpb.js';
 import { Lapses } from '../../../src/server/leadership/lapses.js';
 import { Leadership } from '../../../src/server/leadership/leadership.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
@@ -130,6 +130,34 @@ describe('leaving the leadership before a stop', () => {
     assert.deepEqual(raft.transferees, [3n]);
     raft.leader = 3n;
     assert.equal(await after(clock, 200, leaving), 'done');
+  });
+
+  for (const [state, behind] of [
+    ['lags', { intake: Intake.LAGGING, logIndex: 1 }],
+    ['has a priority, and has begun to get a snapshot', { isBehind: true, priority: 1 }],
+  ] as const) {
+    it(`waits for the tests of a voter that is better than one that ${state}`, async () => {
+      const heard = new Map<bigint, Partial<MemberHealth>>([
+        [2n, behind],
+        [3n, { wal: WalSpeed.UNTESTED }],
+      ]);
+      const { clock, leadership, raft } = createLeadership(heard, members);
+      const leaving = leadership.transferOnStop();
+      await after(clock, 300, leaving);
+      heard.set(3n, {});
+      await after(clock, 100, leaving);
+      assert.deepEqual(raft.transferees, [3n]);
+    });
+  }
+
+  it('goes to a worse voter if the tests of the best do not end', async () => {
+    const heard = new Map<bigint, Partial<MemberHealth>>([
+      [2n, SLOW],
+      [3n, { wal: WalSpeed.UNTESTED }],
+    ]);
+    const { clock, leadership, raft } = createLeadership(heard, members);
+    await after(clock, 1400, leadership.transferOnStop());
+    assert.deepEqual(raft.transferees, [2n]);
   });
 
   it('does not hold up a member for long', async () => {
