@@ -38,8 +38,6 @@ export class SnapshotArrivals {
   readonly #dependencies: SnapshotArrivalsDependencies;
   /** The newest, until it has failed or is staged. */
   #arrival: Arrival | undefined;
-  /** Resolves when all earlier ones have been staged or removed. */
-  #saving: Promise<unknown> = Promise.resolve();
   #cancelChecks = (): void => {};
 
   constructor(
@@ -66,14 +64,10 @@ export class SnapshotArrivals {
     const { committedIndex } = driver;
     while (this.#isReceivingIn(message.term)) await scope.sleep(this.#checkMs);
     const arrival = this.#begin(message, committedIndex);
-    const saving = this.#saving.then(() =>
-      incoming.save(arrival.position, piecesOf(arrival, database)),
-    );
-    this.#saving = saving.catch(() => {});
     traffic.began(message.from);
     let isStaged = false;
     try {
-      await saving;
+      await incoming.save(arrival.position, piecesOf(arrival, database));
       isStaged = true;
     } finally {
       if (this.#arrival === arrival) this.#forget();

@@ -48,8 +48,8 @@ export class IncomingSnapshots {
   readonly #options: IncomingSnapshotOptions;
   readonly #dependencies: IncomingSnapshotDependencies;
   readonly #stopping = new AbortController();
-  #saving: Promise<void> | undefined;
-  /** The next database waits for it. */
+  /** The next database waits for both. */
+  #saving = Promise.resolve();
   #removing = Promise.resolve();
   /** A removal that has not begun yet, and so also serves what is delivered meanwhile. */
   #nextRemoval: Promise<void> | undefined;
@@ -64,22 +64,17 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Reads a database to its end, and stages its state. If the promise rejects, nothing is left behind. It
-   * rejects with SnapshotRefusedError if another snapshot is being received or the database is not the
-   * expected one, with BoltCorruptError or BackendError, or with the error of the sender or the disk.
+   * Reads a database to its end, after those before it, and stages its state. If the promise rejects, nothing is left
+   * behind. It rejects with SnapshotRefusedError if the database is not the expected one, with BoltCorruptError or
+   * BackendError, or with the error of the sender or the disk.
    */
-  async save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
-    if (this.#stopping.signal.aborted) throw new SnapshotRefusedError('the member is stopping');
-    if (this.#saving !== undefined) {
-      throw new SnapshotRefusedError('another database snapshot is being received');
-    }
-    const saving = this.#removing.then(() => this.#save(expected, database));
+  save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
+    const saving = Promise.all([this.#saving, this.#removing]).then(() => {
+      this.#stopping.signal.throwIfAborted();
+      return this.#save(expected, database);
+    });
     this.#saving = saving.catch(() => {});
-    try {
-      await saving;
-    } finally {
-      this.#saving = undefined;
-    }
+    return saving;
   }
 
   /**

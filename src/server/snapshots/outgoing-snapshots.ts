@@ -156,7 +156,7 @@ export class OutgoingSnapshots {
     let succeeded = false;
     office.underWay.add(to);
     try {
-      await this.#transfer(message, transfer, office);
+      await this.#transfer(message, transfer);
       succeeded = true;
       office.failures.delete(to);
     } catch (error) {
@@ -217,7 +217,7 @@ export class OutgoingSnapshots {
   }
 
   /** Resolves when the other member has stored it. */
-  async #transfer(message: Message, transfer: Transfer, office: Office): Promise<void> {
+  async #transfer(message: Message, transfer: Transfer): Promise<void> {
     const { scope, holds, node, traffic } = this.#dependencies;
     const { to } = message;
     const { ending } = transfer;
@@ -232,7 +232,7 @@ export class OutgoingSnapshots {
     } finally {
       traffic.ended(to, isStored);
       this.#transfers.delete(transfer);
-      release(isStored || office !== this.#office);
+      release(isStored);
       forget();
     }
   }

@@ -179,13 +179,13 @@ describe('databases on their way in', () => {
 
   it('come one at a time; the same one may come twice', async (test) => {
     const { incoming, staging } = createReceiver(test);
-    const first = incoming.save(stateAt(database.index), streamOf(database.bytes));
-    await assert.rejects(
-      incoming.save(stateAt(database.index), streamOf(database.bytes)),
-      SnapshotRefusedError,
-    );
-    await first;
-    await incoming.save(stateAt(database.index), streamOf(database.bytes));
+    const stagedBefore: number[][] = [];
+    async function* pieces(): AsyncGenerator<Buffer> {
+      stagedBefore.push(await staging.indexes());
+      yield* streamOf(database.bytes);
+    }
+    await Promise.all([1, 2].map(() => incoming.save(stateAt(database.index), pieces())));
+    assert.deepEqual(stagedBefore, [[], [database.index]]);
     assert.deepEqual(await staging.indexes(), [database.index]);
   });
 

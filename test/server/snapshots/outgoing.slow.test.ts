@@ -342,7 +342,7 @@ describe('when the leadership ends', () => {
     );
   });
 
-  it('a snapshot on its way ends, and the log is kept in case it has arrived', async (test) => {
+  it('a snapshot on its way ends, and keeps no log', async (test) => {
     const { sent, holds, outgoing } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => sent.length === 1);
@@ -350,7 +350,7 @@ describe('when the leadership ends', () => {
     assert.equal(sent[0]?.signal?.aborted, true);
     sent[0]?.closed(new Error('connection closed'));
     await outgoing.whenIdle();
-    assert.equal(holds.lowest, 10);
+    assert.equal(holds.lowest, undefined);
   });
 });
 
