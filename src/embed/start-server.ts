@@ -43,6 +43,12 @@ import { connectTls, tlsOptions, unmadeCheck } from './tls.js';
 import { dangerOfWebUi, needsNoLogin, type OpenWebUi, openWebUi } from './web-ui.js';
 import type { OpenWitness } from './witness.js';
 
+/**
+ * Dials are rare, and one that finds broken TLS files uses the last good ones. So those are also read this often, or
+ * they might be from before a renewal.
+ */
+const PEER_FILES_MS = 60_000;
+
 export interface StartDependencies {
   readonly logger: Logger;
   readonly clock: Clock;
@@ -202,6 +208,7 @@ export async function startMember(
   } finally {
     repairs.signal.removeEventListener('abort', closeStorage);
   }
+  server.scope.every(PEER_FILES_MS, tlsToPeers.refresh);
   warnOfOpenPeerPort(sockets.peers.served, requiresClientCertificates(peerTls), {
     auth: server.auth,
     logger: log,

@@ -133,7 +133,10 @@ export function acceptTls(
  * Creates TLS connections to `https` URLs of other members.
  * @throws StartError
  */
-export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): PeerTls {
+export function connectTls(
+  tls: TlsOptions,
+  dependencies: TlsDependencies,
+): PeerTls & Pick<TlsConnector, 'refresh'> {
   const connect = (): TlsConnector => new TlsConnector(tls, dependencies);
   // Check the files now, at the start. If no files are configured, wait for the first TLS connection, because
   // OpenSSL needs 20 ms to read the system's CAs.
@@ -141,13 +144,14 @@ export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): Peer
     (path) => path !== '',
   );
   let connector = hasFiles ? translateErrors(connect) : undefined;
-  return (url) => {
+  const refresh = async (): Promise<void> => await connector?.refresh();
+  const optionsFor: PeerTls = (url) => {
     connector ??= connect();
-    const files = connector;
     const { host, port, socketPath } = url;
     const address = socketPath === undefined ? { host, port } : { path: socketPath };
-    return { dial: files.dialer(nameOf(url), address), refresh: () => files.refresh() };
+    return { dial: connector.dialer(nameOf(url), address), refresh };
   };
+  return Object.assign(optionsFor, { refresh });
 }
 
 /**

@@ -1,8 +1,9 @@
 /** A check of certificates that the flags ask for is made, or a new member does not start. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { type TestContext, test } from 'node:test';
+import { type Clock, systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { loadConfig } from '../../src/config/index.js';
 import { startServer } from '../../src/embed/index.js';
@@ -10,12 +11,18 @@ import { type TlsSide, unmadeCheck } from '../../src/embed/tls.js';
 import { loadForFirstStart } from '../config/first-start.js';
 import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { until } from '../support/wait.js';
 import { PLAIN } from '../transport/tls-server.js';
 
 const SECURE = '--listen-client-urls=https://127.0.0.1:0';
 const SECURE_PEERS = '--listen-peer-urls=https://127.0.0.1:0';
 
-async function start(t: TestContext, flags: readonly string[], dataDir = temporaryDirectory(t)) {
+async function start(
+  t: TestContext,
+  flags: readonly string[],
+  dataDir = temporaryDirectory(t),
+  clock: Clock = systemClock,
+) {
   const usual = [
     `--data-dir=${dataDir}`,
     '--listen-client-urls=http://127.0.0.1:0',
@@ -30,7 +37,7 @@ async function start(t: TestContext, flags: readonly string[], dataDir = tempora
     warn: (text: string) => warnings.push(text),
     child: () => logger,
   };
-  const member = await startServer(request.config, { logger });
+  const member = await startServer(request.config, { logger, clock });
   return { url: member.clientUrls[0], warnings, [Symbol.asyncDispose]: () => member.stop() };
 }
 
@@ -89,4 +96,17 @@ test('a member that has its data starts with such flags, and warns', async (t) =
   await (await start(t, [], dataDir))[Symbol.asyncDispose]();
   await using member = await start(t, [SECURE, '--auto-tls', '--client-cert-auth'], dataDir);
   assert.match(member.warnings.join(), /--client-cert-auth has no effect/);
+});
+
+test('a member that dials nobody still reads the files for its dials', async (t) => {
+  if (!requireOpenssl(t)) return;
+  const { certFile, keyFile } = TestCa.create(t).issue('peer');
+  const clock: Clock = {
+    ...systemClock,
+    setInterval: (callback, periodMs) => systemClock.setInterval(callback, Math.min(periodMs, 200)),
+  };
+  const flags = [`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`];
+  await using member = await start(t, flags, undefined, clock);
+  writeFileSync(certFile, 'half of a renewal');
+  await until(() => member.warnings.some((text) => text.includes('for connections to members')));
 });
