@@ -99,7 +99,7 @@ export class Backlog {
 
   /**
    * Only what Raft sees counts here. A member follows if its log advances or a snapshot arrives, or if it lacks no
-   * committed entry and the leader hears it.
+   * committed entry and the leader hears it. One that has left service returns only when the leader hears it.
    */
   #judgeLink(hasQuorum: boolean): void {
     const { driver, health, intake, service } = this.#dependencies;
