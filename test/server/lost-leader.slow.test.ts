@@ -347,6 +347,19 @@ for (const count of [1, 2]) {
   });
 }
 
+test('a member that stops just after it has lost its leader answers a waiting Lock once it knows that', async () => {
+  const { cluster, leader, third, follower, lock } = await withHeldLock();
+  const endings: unknown[] = [];
+  lock(follower, undefined, (reason) => endings.push(reason));
+  await cluster.run(100);
+  leader.kill();
+  third.kill();
+  follower.service?.candidates.stop();
+  await cluster.run(3000);
+  assert.deepEqual(endings, ['etcdserver: server stopped']);
+  assert.equal(follower.service?.candidates.hasPendingCalls, false);
+});
+
 test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {
   const { cluster, follower, third, lock, keys, writeFor } = await withHeldLock({
     maxUnappliedBytes: 16 * 1024,

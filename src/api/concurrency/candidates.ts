@@ -63,7 +63,7 @@ class CallerGoneError extends Error {}
 /**
  * A member that leaves answers a call after the deletion of its key, because the client may try again elsewhere with the
  * same lease, and would hold a lock whose key is about to be deleted. One that is out of service waits only this long,
- * because it then hangs up.
+ * because it then hangs up. One that stops waits for as long as it has a leader.
  */
 const TAKE_BACK_WAIT_MS = LEAVING_MS / 2;
 
@@ -180,10 +180,11 @@ export class Candidates {
   }
 
   async #awaitDeletion(deletion: Promise<void>): Promise<void> {
-    if (this.#isStopping && this.#server.hasRecentLeader) return await deletion;
-    const { promise: timeout, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#server.scope.setTimeout(resolve, TAKE_BACK_WAIT_MS);
-    await Promise.race([deletion, timeout]);
+    const { promise: givenUp, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#server.scope.setInterval(() => {
+      if (!this.#isStopping || !this.#server.hasRecentLeader) resolve();
+    }, TAKE_BACK_WAIT_MS);
+    await Promise.race([deletion, givenUp]);
     cancel();
   }
 
