@@ -44,15 +44,18 @@ export interface PeerConnector {
   close(): void;
 }
 
+/** Members close a connection that is idle for this long. */
+const IDLE_TIMEOUT_MS = 5000;
 /**
- * Idle connections are closed after this time. etcd closes them after 5 s, and would otherwise do so while a
- * request is being sent.
+ * This end closes it a little earlier, so that it is rarely closed under a request. More would give up connections that
+ * etcd still uses, and where new ones are refused, leases depend on them.
  */
-const IDLE_TIMEOUT_MS = 4000;
+const IDLE_MARGIN_MS = 100;
 const POOL = {
   keepAlive: true,
   keepAliveMsecs: PROBE_AFTER_MS,
-  timeout: IDLE_TIMEOUT_MS,
+  timeout: IDLE_TIMEOUT_MS - IDLE_MARGIN_MS,
+  agentKeepAliveTimeoutBuffer: IDLE_MARGIN_MS,
   // Lease renewals come in bursts. With Node's default of 256 idle connections, each burst would reopen the rest.
   maxFreeSockets: Number.POSITIVE_INFINITY,
 };

@@ -212,6 +212,20 @@ describe('cluster queries', { timeout: 20_000 }, () => {
     assert.deepEqual(await toldBy({}, FACTS), {});
   });
 
+  test('an idle connection is kept nearly as long as its server keeps it', async (t) => {
+    const { url } = await querying(t, (_request, response) => response.end());
+    const connector = new NodePeerConnector();
+    t.after(() => connector.close());
+    const target = { url: parsePeerUrl(url), method: 'GET', path: '/', headers: {} } as const;
+    const [response] = await once(
+      connector.request({ ...target, reuseConnection: true }).end(),
+      'response',
+    );
+    const { socket } = response;
+    await Promise.all([once(socket, 'free'), once(response.resume(), 'end')]);
+    assert.equal(socket.timeout, 4900);
+  });
+
   test('requests in bulk leave the idle connection of the others alone', async (t) => {
     const { queries, url } = await querying(t, ({ socket }, response) => {
       response.end(String(socket.remotePort));
