@@ -85,6 +85,8 @@ export class Backup {
   readonly #jobs: Jobs;
   /** Since when the newest entries have had no full backup, so that they cannot be restored. */
   #noFullBackupSinceMs: number | undefined;
+  /** Set while a full backup waits for the next turn to write the segments before it. */
+  #awaitedTurn: PromiseWithResolvers<void> | undefined;
   #failure: string | undefined;
   #failures = 0;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
@@ -112,7 +114,13 @@ export class Backup {
       segments,
       writer,
       finder: new TimelineFinder({ ...shared, segments, writer }),
-      fullBackups: new FullBackupWriter(options, shared),
+      fullBackups: new FullBackupWriter(options, {
+        ...shared,
+        saveSegments: () => {
+          this.#awaitedTurn = Promise.withResolvers();
+          return this.#awaitedTurn.promise;
+        },
+      }),
       checker: new ChainChecker(shared),
     };
   }
@@ -216,9 +224,13 @@ export class Backup {
   async #run(): Promise<void> {
     const { segments, finder } = this.#jobs;
     while (!this.#scope.isClosed) {
-      const isWell = await this.#attempt(() => this.#turn());
+      const awaited = this.#awaitedTurn;
+      this.#awaitedTurn = undefined;
+      const isWell = await this.#attempt(() => this.#turn(awaited !== undefined));
+      awaited?.resolve();
       await this.#scope.sleep(isWell ? POLL_INTERVAL_MS : RETRY_MS).catch(() => {});
     }
+    this.#awaitedTurn?.resolve();
     // With several members, another one continues.
     const isLast = this.#dependencies.source.isAlone && segments.hasPosition;
     if (!isLast || this.#failure !== undefined) return;
@@ -227,7 +239,7 @@ export class Backup {
     });
   }
 
-  async #turn(): Promise<void> {
+  async #turn(isUrgent: boolean): Promise<void> {
     const { source, clock } = this.#dependencies;
     const { recorder, finder, segments, fullBackups, checker } = this.#jobs;
     const sinceListingMs = clock.nowMs() - finder.listedMs;
@@ -240,14 +252,15 @@ export class Backup {
       if (segments.isWriter || mustStepIn) fullBackups.saveIfDue();
       // In an idle cluster, nobody may have written since the start.
       checker.checkIfDue(segments.isWriter || source.rank === 0);
-      if (recorder.unsavedMs < patienceMs && !isListingDue) return;
+      if (recorder.unsavedMs < patienceMs && !isListingDue && !isUrgent) return;
     }
+    if (sinceListingMs < SEGMENT_AGE_MS && !isUrgent) return;
     // List the storage, because others may have written. That goes for the first member too: its
     // machine may have been paused, or copied.
-    if (sinceListingMs < SEGMENT_AGE_MS || !(await finder.find(patienceMs))) return;
+    if (!(await finder.find(patienceMs))) return;
     const isClockBehind =
       !source.isAlone && clock.unixMs() < (this.#known.lastSegment?.unixMs ?? 0);
-    const dueMs = patienceMs + (isClockBehind ? CLOCK_BEHIND_DELAY_MS : 0);
+    const dueMs = (isUrgent ? 0 : patienceMs) + (isClockBehind ? CLOCK_BEHIND_DELAY_MS : 0);
     if (recorder.unsavedMs >= dueMs) await segments.writeAll();
   }
 

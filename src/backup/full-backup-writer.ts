@@ -42,6 +42,8 @@ export interface FullBackupWriterDependencies {
   readonly source: Pick<BackupSource, 'cluster' | 'openImage'>;
   readonly known: KnownFiles;
   readonly ownLineage: Pick<OwnLineage, 'writeAgain'>;
+  /** Resolves when the member has tried to save all entries that it has applied. */
+  readonly saveSegments: () => Promise<void>;
   /** Its close cancels the current write. */
   readonly clock: Scope;
   readonly logger: Logger;
@@ -127,7 +129,7 @@ export class FullBackupWriter {
   }
 
   async #save(): Promise<void> {
-    const { storage, source, known, clock, logger } = this.#dependencies;
+    const { storage, source, known, saveSegments, clock, logger } = this.#dependencies;
     const { timeline } = known;
     const startMs = clock.nowMs();
     if (known.damage !== undefined) await this.#dependencies.ownLineage.writeAgain();
@@ -138,6 +140,10 @@ export class FullBackupWriter {
     try {
       clock.signal.throwIfAborted();
       const { index, revision } = image;
+      // Only segments can be compared with a log. If the timeline ended with this file, nobody
+      // could continue it after this member's death.
+      if (index > (known.lastSegment?.index ?? 0)) await saveSegments();
+      clock.signal.throwIfAborted();
       // Of two full backups at one index, restores use the later. So this one must sort after a
       // damaged one, even if that was saved with a wrong clock.
       const unixMs = Math.max(
