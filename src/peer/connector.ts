@@ -10,6 +10,7 @@ import { PeerDialer } from './dialer.js';
 import { PeerRequestError } from './errors.js';
 import { NameLookup } from './name-lookup.js';
 import type { PeerUrl } from './peer-url.js';
+import { PEER_SERVER_OPTIONS } from './server-options.js';
 
 /** The TLS options of connections to `https` and `unixs` URLs. */
 export interface PeerTlsOptions {
@@ -44,17 +45,15 @@ export interface PeerConnector {
   close(): void;
 }
 
-/** Members close a connection that is idle for this long. */
-const IDLE_TIMEOUT_MS = 5000;
 /**
- * This end closes it a little earlier, so that it is rarely closed under a request. More would give up connections that
- * etcd still uses, and where new ones are refused, leases depend on them.
+ * This end closes an idle connection a little before the other, so that it is rarely closed under a request. More would
+ * give up connections that etcd still uses, and where new ones are refused, leases depend on them.
  */
 const IDLE_MARGIN_MS = 100;
 const POOL = {
   keepAlive: true,
   keepAliveMsecs: PROBE_AFTER_MS,
-  timeout: IDLE_TIMEOUT_MS - IDLE_MARGIN_MS,
+  timeout: PEER_SERVER_OPTIONS.keepAliveTimeout - IDLE_MARGIN_MS,
   agentKeepAliveTimeoutBuffer: IDLE_MARGIN_MS,
   // Lease renewals come in bursts. With Node's default of 256 idle connections, each burst would reopen the rest.
   maxFreeSockets: Number.POSITIVE_INFINITY,
