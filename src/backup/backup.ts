@@ -85,8 +85,6 @@ export class Backup {
   readonly #jobs: Jobs;
   /** Since when the newest entries have had no full backup, so that they cannot be restored. */
   #noFullBackupSinceMs: number | undefined;
-  /** Set while a full backup waits for the next turn to write the segments before it. */
-  #awaitedTurn: PromiseWithResolvers<void> | undefined;
   #failure: string | undefined;
   #failures = 0;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
@@ -114,13 +112,7 @@ export class Backup {
       segments,
       writer,
       finder: new TimelineFinder({ ...shared, segments, writer }),
-      fullBackups: new FullBackupWriter(options, {
-        ...shared,
-        saveSegments: () => {
-          this.#awaitedTurn = Promise.withResolvers();
-          return this.#awaitedTurn.promise;
-        },
-      }),
+      fullBackups: new FullBackupWriter(options, { ...shared, segments }),
       checker: new ChainChecker(shared),
     };
   }
@@ -224,13 +216,9 @@ export class Backup {
   async #run(): Promise<void> {
     const { segments, finder } = this.#jobs;
     while (!this.#scope.isClosed) {
-      const awaited = this.#awaitedTurn;
-      this.#awaitedTurn = undefined;
-      const isWell = await this.#attempt(() => this.#turn(awaited !== undefined));
-      awaited?.resolve();
+      const isWell = await this.#attempt(() => this.#turn());
       await this.#scope.sleep(isWell ? POLL_INTERVAL_MS : RETRY_MS).catch(() => {});
     }
-    this.#awaitedTurn?.resolve();
     // With several members, another one continues.
     const isLast = this.#dependencies.source.isAlone && segments.hasPosition;
     if (!isLast || this.#failure !== undefined) return;
@@ -239,11 +227,13 @@ export class Backup {
     });
   }
 
-  async #turn(isUrgent: boolean): Promise<void> {
+  async #turn(): Promise<void> {
     const { source, clock } = this.#dependencies;
     const { recorder, finder, segments, fullBackups, checker } = this.#jobs;
     const sinceListingMs = clock.nowMs() - finder.listedMs;
     const isListingDue = sinceListingMs >= LIST_INTERVAL_MS;
+    // A full backup that waits for the next segment gets it at once.
+    const isUrgent = finder.listedMs <= fullBackups.waitedAtMs;
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
     const isSettled = segments.isInNewestTimeline && !this.#known.lacksKey;
     if (isSettled) {

@@ -7,6 +7,7 @@ import { expiredFiles, expiredPlainFiles, type RetentionOptions } from './expire
 import { namedFile } from './file-names.js';
 import type { KnownFiles } from './known-files.js';
 import type { OwnLineage } from './own-lineage.js';
+import { OTHERS_SAVE_MS, type SegmentWriter } from './segment-writer.js';
 import type { BackupSource, StoreImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -36,14 +37,15 @@ const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
  * of the check.
  */
 export const STALL_MS = 600_000;
+/** Interval at which a full backup checks whether the segments before it are saved. */
+const POLL_INTERVAL_MS = 50;
 
 export interface FullBackupWriterDependencies {
   readonly storage: BackupStorage;
   readonly source: Pick<BackupSource, 'cluster' | 'openImage'>;
   readonly known: KnownFiles;
   readonly ownLineage: Pick<OwnLineage, 'writeAgain'>;
-  /** Resolves when the member has tried to save all entries that it has applied. */
-  readonly saveSegments: () => Promise<void>;
+  readonly segments: Pick<SegmentWriter, 'savedIndex'>;
   /** Its close cancels the current write. */
   readonly clock: Scope;
   readonly logger: Logger;
@@ -67,6 +69,8 @@ export class FullBackupWriter {
    * When a full backup was last saved because of damage, and how often that has happened in a row.
    */
   #repair = { savedMs: Number.NEGATIVE_INFINITY, count: 0 };
+  /** When a full backup last began to wait for the segments before it. */
+  waitedAtMs = Number.NEGATIVE_INFINITY;
   failure: string | undefined;
   failures = 0;
   writtenBytes = 0;
@@ -118,6 +122,7 @@ export class FullBackupWriter {
   #isDue(): boolean {
     const { clock, known } = this.#dependencies;
     const { full, lacksFullBackup, damage, segmentBytes, lastSegment } = known;
+    if (known.isShared) return false;
     if (full === undefined || lacksFullBackup) return true;
     if (damage !== undefined)
       return clock.nowMs() >= this.#repair.savedMs + backOffMs(REPAIR, this.#repair.count);
@@ -129,7 +134,7 @@ export class FullBackupWriter {
   }
 
   async #save(): Promise<void> {
-    const { storage, source, known, saveSegments, clock, logger } = this.#dependencies;
+    const { storage, source, known, clock, logger } = this.#dependencies;
     const { timeline } = known;
     const startMs = clock.nowMs();
     if (known.damage !== undefined) await this.#dependencies.ownLineage.writeAgain();
@@ -140,10 +145,9 @@ export class FullBackupWriter {
     try {
       clock.signal.throwIfAborted();
       const { index, revision } = image;
-      // Only segments can be compared with a log. If the timeline ended with this file, nobody
-      // could continue it after this member's death.
-      if (index > (known.lastSegment?.index ?? 0)) await saveSegments();
-      clock.signal.throwIfAborted();
+      await this.#awaitSegments(index);
+      // The listing before those segments may have shown that another cluster writes here.
+      if (known.timeline !== timeline || known.isShared) return;
       // Of two full backups at one index, restores use the later. So this one must sort after a
       // damaged one, even if that was saved with a wrong clock.
       const unixMs = Math.max(
@@ -175,6 +179,18 @@ export class FullBackupWriter {
       await image.close();
     }
     this.#mustRemove = true;
+  }
+
+  /**
+   * Only segments can be compared with a log. If a timeline ended with a full backup, nobody could
+   * continue it after this member's death. But segments that are far behind must not hold it up.
+   */
+  async #awaitSegments(index: number): Promise<void> {
+    const { segments, clock } = this.#dependencies;
+    if (segments.savedIndex >= index) return;
+    this.waitedAtMs = clock.nowMs();
+    while (segments.savedIndex < index && clock.nowMs() - this.waitedAtMs < OTHERS_SAVE_MS)
+      await clock.sleep(POLL_INTERVAL_MS);
   }
 
   #noteRepair(): void {

@@ -47,6 +47,11 @@ export class SegmentWriter {
     return this.#saved !== undefined;
   }
 
+  /** No entry up to this one is left to save in that timeline. */
+  get savedIndex(): number {
+    return this.#saved?.position.index ?? 0;
+  }
+
   /** Whether that is the newest timeline. Another cluster may have begun one of its own. */
   get isInNewestTimeline(): boolean {
     return this.#saved?.timeline === this.#dependencies.known.timeline;

@@ -62,7 +62,7 @@ test('a member removes what has expired after its start', async () => {
       source: { cluster: 'c1', openImage },
       known,
       ownLineage: { writeAgain: openImage },
-      saveSegments: openImage,
+      segments: { savedIndex: 0 },
       clock,
       logger: silentLogger,
     },
