@@ -84,12 +84,11 @@ export class CallerRequests {
 
   /**
    * Deletes a key that was written for the caller. This works even if the caller has lost all permissions
-   * since, or has given up. As in etcd, it waits for a leader but is not repeated: each delay makes it likelier that
-   * the client has won with that key at another member.
+   * since, or has given up.
    */
-  async takeBack(written: ExpectedKey): Promise<void> {
+  async takeBack(written: ExpectedKey, call: ClientCall): Promise<void> {
     const { key } = written;
-    const sender = { requester: this.#server.auth.ownRequester, call: { isSentOnce: true } };
+    const sender = { requester: this.#server.auth.ownRequester, call };
     await this.#txn(written, [{ requestDeleteRange: { key } }], [], sender);
   }
 

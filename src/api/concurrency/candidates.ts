@@ -1,7 +1,7 @@
 import { EtcdError } from '../../base/errors.js';
 import type { MvccStore, WatchSink, WatchStream } from '../../mvcc/index.js';
 import { KeyValue } from '../../proto/generated/mvccpb.js';
-import { type KvorumServer, LEAVING_MS } from '../../server/index.js';
+import { type ClientCall, type KvorumServer, LEAVING_MS } from '../../server/index.js';
 import type { Limits } from '../limits/limits.js';
 import {
   CallerRequests,
@@ -45,7 +45,7 @@ interface SharedKey {
    * on it.
    */
   isOwnKey: boolean;
-  takeBack?: () => Promise<void>;
+  takeBack?: (call: ClientCall) => Promise<void>;
   /** Resolves when the last call has ended, and its deletion of the key too. */
   readonly released: PromiseWithResolvers<void>;
 }
@@ -133,10 +133,10 @@ export class Candidates {
       });
       const lease = await requests.leaseOrNew(request.lease, leases);
       const line = new Line(this.#server.store, request.name);
-      return await this.#sharing(line.keyOf(lease), async (shared) => {
+      return await this.#sharing(line.keyOf(lease), caller, async (shared) => {
         const waitingCall = { caller, requests, line, shared };
         const candidate = await enter(waitingCall, { ...request, lease });
-        shared.takeBack = () => requests.takeBack(candidate);
+        shared.takeBack = (call) => requests.takeBack(candidate, call);
         await entered?.(candidate, requests);
         const revision = await this.#awaitTurn(candidate, waitingCall);
         if (caller.isGone) throw new CallerGoneError();
@@ -151,6 +151,7 @@ export class Candidates {
 
   async #sharing<Result>(
     key: string,
+    caller: Caller,
     act: (shared: SharedKey) => Promise<Result>,
   ): Promise<Result> {
     const shared: SharedKey = this.#keys.get(key) ?? {
@@ -163,19 +164,28 @@ export class Candidates {
     try {
       return await act(shared);
     } finally {
+      let isAnswered = false;
+      // If a leader loses the deletion, it is repeated only while the client waits here. Afterwards, the client may have
+      // won with that key at another member.
+      const call = {
+        get isSentOnce() {
+          return isAnswered || caller.isGone;
+        },
+      };
       shared.calls--;
       if (shared.calls === 0) {
         this.#keys.delete(key);
-        shared.released.resolve(shared.isOwnKey ? this.#takeBack(shared) : undefined);
+        shared.released.resolve(shared.isOwnKey ? this.#takeBack(shared, call) : undefined);
       }
       if (shared.isOwnKey && this.#isLeaving) await this.#awaitDeletion(shared.released.promise);
+      isAnswered = true;
     }
   }
 
-  async #takeBack(shared: SharedKey): Promise<void> {
+  async #takeBack(shared: SharedKey, call: ClientCall): Promise<void> {
     this.#takeBackCount++;
     // If the deletion fails, the key disappears when its lease expires.
-    await shared.takeBack?.().catch(() => {});
+    await shared.takeBack?.(call).catch(() => {});
     this.#takeBackCount--;
   }
 
