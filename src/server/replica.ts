@@ -191,7 +191,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { ...parts, timeouts, admission },
     );
     this.backlog = new Backlog(timing, { ...parts, ...signs, health });
-    this.leadership = new Leadership(timing, { ...parts, ...signs, health });
+    this.leadership = new Leadership(timing, { ...parts, ...signs, health, reads });
     this.#heartbeatMonitor = new HeartbeatMonitor(timing, { ...parts, clock: scope });
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
     driver.attach({ applier: this.#applyLoop, peers, reads, owner: this, admission });

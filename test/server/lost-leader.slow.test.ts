@@ -102,6 +102,21 @@ for (const seed of [1, 2, 3]) {
   }
 }
 
+test('a leader that stops stays until its successor can serve reads without it', async () => {
+  const { cluster, leader, follower, third, at, writeFor } = await start();
+  // Like the receiver of a snapshot, it answers heartbeats, and helps to commit nothing.
+  const { memberId } = serverOf(third);
+  cluster.network.loses = ({ type, to }) => type === MessageType.append && to === memberId;
+  await writeFor(100, leader);
+  for (const { disk } of [leader, follower]) disk.flushMs = 40;
+  cluster.network.latencyMs = 30;
+  await cluster.run(100);
+  await cluster.settle(serverOf(leader).leadership.transferOnStop());
+  leader.kill();
+  const range = at(follower).call(KV.methods.range, { key: Buffer.from('write 0') });
+  assert.equal((await cluster.settle(range)).count, 1);
+});
+
 test('a leader that was cut off repeats its own writes, and takes no late ones', async () => {
   const { cluster, leader, follower, writeFor, outcome } = await start();
   const { memberId } = serverOf(leader);
@@ -359,6 +374,42 @@ test('a member that stops just after it has lost its leader answers a waiting Lo
   assert.deepEqual(endings, ['etcdserver: server stopped']);
   assert.equal(follower.service?.candidates.hasPendingCalls, false);
 });
+
+test('a member that stops just after its leader has died has the key deleted by the next one', async () => {
+  const { cluster, leader, follower, cutOff, lock, keys } = await withHeldLock();
+  const endings: unknown[] = [];
+  lock(follower, undefined, (reason) =>
+    endings.push([reason, serverOf(follower).store.keyState('lock/7')]),
+  );
+  await cluster.run(100);
+  cutOff(leader);
+  follower.service?.candidates.stop();
+  await cluster.run(3000);
+  assert.deepEqual(endings, [['etcdserver: server stopped', undefined]]);
+  assert.deepEqual(await keys(), ['lock/holder']);
+});
+
+for (const how of ['gives up', 'is answered'] as const) {
+  test(`a member that stops does not repeat the deletion for a client that ${how}, and wins elsewhere`, async () => {
+    const { cluster, leader, third, at, cutOff, lock, keys } = await withHeldLock();
+    const call = lock(leader);
+    await cluster.run(100);
+    cutOff(leader);
+    leader.service?.candidates.stop();
+    await cluster.run(100);
+    if (how === 'gives up') call.cancel();
+    await cluster.run(4000);
+    let hasWon = false;
+    lock(third, () => {
+      hasWon = true;
+    });
+    await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
+    await cluster.until(() => hasWon);
+    cluster.network.healAll();
+    await cluster.run(3000);
+    assert.deepEqual(await keys(), ['lock/7']);
+  });
+}
 
 test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {
   const { cluster, follower, third, lock, keys, writeFor } = await withHeldLock({

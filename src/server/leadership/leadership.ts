@@ -42,6 +42,7 @@ export interface LeadershipDependencies {
   readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs'>;
   readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
   readonly queries: Pick<ClusterQueries, 'testLink'>;
+  readonly reads: { ready(): Promise<void> };
 }
 
 /**
@@ -103,7 +104,7 @@ export class Leadership {
     await this.#transfer(transferee, this.#options.timeoutMs);
   }
 
-  /** If this member is the leader, another one takes over. Never fails, and takes little more than three election timeouts. */
+  /** If this member is the leader, another one takes over. Never fails, and takes little more than four election timeouts. */
   async transferOnStop(): Promise<void> {
     const { cluster, node, logger } = this.#dependencies;
     const fields = { 'local-member-id': formatId(this.#options.memberId) };
@@ -122,12 +123,14 @@ export class Leadership {
    * forwarded to a leader which is no longer a member would be lost.
    */
   async takeFrom(id: bigint): Promise<void> {
-    const { node, logger } = this.#dependencies;
+    const { scope, node, reads, logger } = this.#dependencies;
     try {
       const choice = await this.#successorOf(id);
       if (node.leader !== id) return;
       if (choice === undefined) throw new EtcdError('Unhealthy');
       await this.#transfer(choice.id, 2 * this.#electionTimeoutMs, choice.isForced);
+      // The successor serves reads only after its first commit, for which it may need the former leader.
+      await Promise.race([reads.ready(), scope.sleep(this.#electionTimeoutMs)]);
     } catch (error) {
       logger.warn('leadership transfer failed', {
         'local-member-id': formatId(this.#options.memberId),
@@ -202,15 +205,14 @@ export class Leadership {
   /** Another transfer follows only after a pause, because one that fails blocks writes for an election timeout. */
   async #handOver(choice: Choice): Promise<void> {
     const { scope, logger } = this.#dependencies;
-    const longestMs = pauseMs(this.#electionTimeoutMs, Infinity);
-    const isSoon = scope.nowMs() < this.#recent.pausedUntilMs + 2 * longestMs;
+    const [nowMs, timeoutMs] = [scope.nowMs(), this.#electionTimeoutMs];
+    const isSoon = nowMs < this.#recent.pausedUntilMs + 2 * pauseMs(timeoutMs, Infinity);
     const count = isSoon ? this.#recent.count + 1 : 1;
-    const pausedUntilMs = scope.nowMs() + pauseMs(this.#electionTimeoutMs, count);
-    this.#recent = { count, pausedUntilMs };
+    this.#recent = { count, pausedUntilMs: nowMs + pauseMs(timeoutMs, count) };
     const fields = { 'transferee-member-id': formatId(choice.id) };
     const level = choice.reason === 'priority' ? 'info' : 'warn';
     logger[level](`transferring the leadership, because ${BECAUSE[choice.reason]}`, fields);
-    const transfer = this.#transfer(choice.id, 2 * this.#electionTimeoutMs, choice.isForced);
+    const transfer = this.#transfer(choice.id, 2 * timeoutMs, choice.isForced);
     await transfer.catch((error: unknown) => {
       if (!scope.isClosed)
         logger.warn('leadership transfer failed', { ...fields, error: errorText(error) });

@@ -36,6 +36,7 @@ function createLeadership(
     committedIndex: 10,
     transferees: [] as bigint[],
     testCount: 0,
+    read: Promise.resolve(),
   };
   const healthOf = ({ id, isLearner }: Member) =>
     well(id, [1n, ...heard.keys()], {
@@ -55,6 +56,7 @@ function createLeadership(
       health: { members: () => members.map(healthOf), lacksReports: false },
       tests: { ask: () => void raft.testCount++ },
       lapses: new Lapses(1000, clock),
+      reads: { ready: () => raft.read },
       room: { decision: { betterOff: [] } },
       queries: { testLink: () => assert.fail('nobody has a priority') },
     },
@@ -130,6 +132,20 @@ describe('leaving the leadership before a stop', () => {
     assert.deepEqual(raft.transferees, [3n]);
     raft.leader = 3n;
     assert.equal(await after(clock, 200, leaving), 'done');
+  });
+
+  it('waits for an election timeout if the successor serves no read', async () => {
+    const heard = new Map([
+      [2n, {}],
+      [3n, {}],
+    ]);
+    const { clock, leadership, raft } = createLeadership(heard, members);
+    raft.read = new Promise(() => {});
+    const leaving = leadership.transferOnStop();
+    assert.equal(await after(clock, 100, leaving), 'waits');
+    raft.leader = raft.transferees[0] ?? assert.fail();
+    assert.equal(await after(clock, 900, leaving), 'waits');
+    assert.equal(await after(clock, 300, leaving), 'done');
   });
 
   for (const [state, behind] of [

@@ -108,6 +108,7 @@ class GroupMember {
         tests: { ask() {} },
         lapses: new Lapses(ELECTION_TICKS * TICK_MS, clock),
         room: { decision: { betterOff: [] } },
+        reads: { ready: async () => {} },
         queries: { testLink: () => Promise.reject(new Error('nobody has a priority')) },
       },
     );
