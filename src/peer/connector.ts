@@ -46,7 +46,7 @@ export interface PeerConnector {
 }
 
 /**
- * This end closes an idle connection a little before the other, so that it is rarely closed under a request. More would
+ * This end closes an idle connection a little before an etcd would, so that it is rarely closed under a request. More would
  * give up connections that etcd still uses, and where new ones are refused, leases depend on them.
  */
 const IDLE_MARGIN_MS = 100;
