@@ -411,6 +411,28 @@ for (const how of ['gives up', 'is answered'] as const) {
   });
 }
 
+test('a member that stops and stalls does not delete a key that has won meanwhile, although its call is open', async () => {
+  const { cluster, leader, follower, third, at, lock, keys } = await withHeldLock();
+  const endings: string[] = [];
+  lock(follower, undefined, (reason) => endings.push(reason));
+  await cluster.run(100);
+  cluster.network.loses = ({ from }) => from === serverOf(follower).memberId;
+  follower.service?.candidates.stop();
+  await cluster.run(20);
+  follower.pause();
+  cluster.network.healAll();
+  await cluster.settle(serverOf(leader).leadership.moveTo(serverOf(third).memberId));
+  let hasWon = false;
+  lock(third, () => {
+    hasWon = true;
+  });
+  await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
+  await cluster.until(() => hasWon);
+  follower.resume();
+  await cluster.run(2000);
+  assert.deepEqual([await keys(), endings], [['lock/7'], ['etcdserver: server stopped']]);
+});
+
 test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {
   const { cluster, follower, third, lock, keys, writeFor } = await withHeldLock({
     maxUnappliedBytes: 16 * 1024,

@@ -84,12 +84,30 @@ export class CallerRequests {
 
   /**
    * Deletes a key that was written for the caller. This works even if the caller has lost all permissions
-   * since, or has given up.
+   * since, or has given up. As in etcd, it waits for a leader but is not repeated: each delay makes it likelier that
+   * the client has won with that key at another member.
    */
-  async takeBack(written: ExpectedKey, call: ClientCall): Promise<void> {
+  async takeBack(written: ExpectedKey): Promise<void> {
     const { key } = written;
-    const sender = { requester: this.#server.auth.ownRequester, call };
+    const sender = { requester: this.#server.auth.ownRequester, call: { isSentOnce: true } };
     await this.#txn(written, [{ requestDeleteRange: { key } }], [], sender);
+  }
+
+  /**
+   * Like {@link takeBack}, but repeated if a leader loses it. That is safe because it spares the first key of the line,
+   * which is the only one that can have won.
+   */
+  async takeBackUnlessFirst(written: ExpectedKey, line: Line): Promise<void> {
+    const { key, createRevision } = written;
+    const noneIsOlder = {
+      ...line.request,
+      result: CompareResult.GREATER,
+      target: CompareTarget.CREATE,
+      createRevision: createRevision - 1,
+    };
+    const requestTxn = { compare: [noneIsOlder], failure: [{ requestDeleteRange: { key } }] };
+    const sender = { requester: this.#server.auth.ownRequester, call: this.#call };
+    await this.#txn(written, [{ requestTxn }], [], sender);
   }
 
   /** Deletes a key and returns the revision after that. */

@@ -1,7 +1,7 @@
 import { EtcdError } from '../../base/errors.js';
 import type { MvccStore, WatchSink, WatchStream } from '../../mvcc/index.js';
 import { KeyValue } from '../../proto/generated/mvccpb.js';
-import { type ClientCall, type KvorumServer, LEAVING_MS } from '../../server/index.js';
+import { type KvorumServer, LEAVING_MS } from '../../server/index.js';
 import type { Limits } from '../limits/limits.js';
 import {
   CallerRequests,
@@ -45,7 +45,7 @@ interface SharedKey {
    * on it.
    */
   isOwnKey: boolean;
-  takeBack?: (call: ClientCall) => Promise<void>;
+  takeBack?: () => Promise<void>;
   /** Resolves when the last call has ended, and its deletion of the key too. */
   readonly released: PromiseWithResolvers<void>;
 }
@@ -133,10 +133,15 @@ export class Candidates {
       });
       const lease = await requests.leaseOrNew(request.lease, leases);
       const line = new Line(this.#server.store, request.name);
-      return await this.#sharing(line.keyOf(lease), caller, async (shared) => {
+      return await this.#sharing(line.keyOf(lease), async (shared) => {
         const waitingCall = { caller, requests, line, shared };
         const candidate = await enter(waitingCall, { ...request, lease });
-        shared.takeBack = (call) => requests.takeBack(candidate, call);
+        shared.takeBack = () => {
+          const deletion = requests.takeBack(candidate);
+          if (!this.#isLeaving) return deletion;
+          // The answer waits for this, so it must end also if the leader has just died.
+          return Promise.any([deletion, requests.takeBackUnlessFirst(candidate, line)]);
+        };
         await entered?.(candidate, requests);
         const revision = await this.#awaitTurn(candidate, waitingCall);
         if (caller.isGone) throw new CallerGoneError();
@@ -151,7 +156,6 @@ export class Candidates {
 
   async #sharing<Result>(
     key: string,
-    caller: Caller,
     act: (shared: SharedKey) => Promise<Result>,
   ): Promise<Result> {
     const shared: SharedKey = this.#keys.get(key) ?? {
@@ -164,28 +168,19 @@ export class Candidates {
     try {
       return await act(shared);
     } finally {
-      let isAnswered = false;
-      // If a leader loses the deletion, it is repeated only while the client waits here. Afterwards, the client may have
-      // won with that key at another member.
-      const call = {
-        get isSentOnce() {
-          return isAnswered || caller.isGone;
-        },
-      };
       shared.calls--;
       if (shared.calls === 0) {
         this.#keys.delete(key);
-        shared.released.resolve(shared.isOwnKey ? this.#takeBack(shared, call) : undefined);
+        shared.released.resolve(shared.isOwnKey ? this.#takeBack(shared) : undefined);
       }
       if (shared.isOwnKey && this.#isLeaving) await this.#awaitDeletion(shared.released.promise);
-      isAnswered = true;
     }
   }
 
-  async #takeBack(shared: SharedKey, call: ClientCall): Promise<void> {
+  async #takeBack(shared: SharedKey): Promise<void> {
     this.#takeBackCount++;
     // If the deletion fails, the key disappears when its lease expires.
-    await shared.takeBack?.(call).catch(() => {});
+    await shared.takeBack?.().catch(() => {});
     this.#takeBackCount--;
   }
 
