@@ -233,7 +233,8 @@ export class Backup {
     const sinceListingMs = clock.nowMs() - finder.listedMs;
     const isListingDue = sinceListingMs >= LIST_INTERVAL_MS;
     // A full backup that waits for the next segment gets it at once.
-    const isUrgent = finder.listedMs <= fullBackups.waitedAtMs;
+    const { waitedAtMs } = fullBackups;
+    const isUrgent = waitedAtMs !== undefined && finder.listedMs <= waitedAtMs;
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
     const isSettled = segments.isInNewestTimeline && !this.#known.lacksKey;
     if (isSettled) {

@@ -70,7 +70,7 @@ export class FullBackupWriter {
    */
   #repair = { savedMs: Number.NEGATIVE_INFINITY, count: 0 };
   /** When a full backup last began to wait for the segments before it. */
-  waitedAtMs = Number.NEGATIVE_INFINITY;
+  waitedAtMs: number | undefined;
   failure: string | undefined;
   failures = 0;
   writtenBytes = 0;
@@ -146,8 +146,8 @@ export class FullBackupWriter {
       clock.signal.throwIfAborted();
       const { index, revision } = image;
       await this.#awaitSegments(index);
-      // The listing before those segments may have shown that another cluster writes here.
-      if (known.timeline !== timeline || known.isShared) return;
+      // The listing before those segments may have shown that this member must not write here.
+      if (known.timeline !== timeline || known.isShared || known.lacksKey) return;
       // Of two full backups at one index, restores use the later. So this one must sort after a
       // damaged one, even if that was saved with a wrong clock.
       const unixMs = Math.max(
@@ -188,8 +188,9 @@ export class FullBackupWriter {
   async #awaitSegments(index: number): Promise<void> {
     const { segments, clock } = this.#dependencies;
     if (segments.savedIndex >= index) return;
-    this.waitedAtMs = clock.nowMs();
-    while (segments.savedIndex < index && clock.nowMs() - this.waitedAtMs < OTHERS_SAVE_MS)
+    const startMs = clock.nowMs();
+    this.waitedAtMs = startMs;
+    while (segments.savedIndex < index && clock.nowMs() - startMs < OTHERS_SAVE_MS)
       await clock.sleep(POLL_INTERVAL_MS);
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { planRestore, readCatalog } from '../../src/backup/index.js';
+import { ENCRYPTED_SUFFIX } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
@@ -122,6 +123,27 @@ test('a full backup does not go into a timeline that a copy of the cluster has c
     timelines.map(({ fullBackups }) => fullBackups.length),
     [1, 1],
   );
+});
+
+test('a member without a key drops its waiting full backup when it finds encrypted files', async () => {
+  const storage = new MemoryStorage();
+  const log = new SharedLog('a');
+  const member = new SavedMember(storage, log);
+  await live([member], 5000, () => log.write());
+  storage.files.set(`${[...storage.files.keys()].sort().at(-1)}${ENCRYPTED_SUFFIX}`, Buffer.of(0));
+  member.clock.aheadMs = HOUR_MS;
+  await live([member], 20_000, () => log.write());
+  assert.deepEqual([member.fullBackups, fullBackupsIn(storage), member.openBases], [2, 1, 0]);
+});
+
+test('a member that starts beside the writer saves nothing', async () => {
+  const storage = new MemoryStorage();
+  const log = new SharedLog('a');
+  const writer = new SavedMember(storage, log, 0, false);
+  await live([writer], 5000, () => log.write());
+  const starter = new SavedMember(storage, log, 1, false, undefined, 5000);
+  await live([writer, starter], 5000, () => log.write());
+  assert.equal(starter.backup.writtenBytes, 0);
 });
 
 test('a stop releases a full backup that waits for its segment', async () => {
