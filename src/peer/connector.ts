@@ -46,8 +46,8 @@ export interface PeerConnector {
 }
 
 /**
- * This end closes an idle connection a little before an etcd would, so that it is rarely closed under a request. More would
- * give up connections that etcd still uses, and where new ones are refused, leases depend on them.
+ * This end closes an idle connection a little before any member would, so that it is rarely closed under a request. More
+ * would give up connections that etcd still uses, and where new ones are refused, leases depend on them.
  */
 const IDLE_MARGIN_MS = 100;
 const POOL = {

@@ -130,7 +130,7 @@ export class Leadership {
       if (choice === undefined) throw new EtcdError('Unhealthy');
       await this.#transfer(choice.id, 2 * this.#electionTimeoutMs, choice.isForced);
       // The successor serves reads only after its first commit, for which it may need the former leader.
-      await Promise.race([reads.ready(), scope.sleep(this.#electionTimeoutMs)]);
+      await Promise.race([reads.ready(), scope.sleep(this.#electionTimeoutMs)]).catch(() => {});
     } catch (error) {
       logger.warn('leadership transfer failed', {
         'local-member-id': formatId(this.#options.memberId),
