@@ -61,6 +61,8 @@ export interface MessageGuard {
   isOther(id: NodeId): boolean;
   /** Those of another timeline that answer now. */
   readonly others: readonly NodeId[];
+  /** Whether every other member has introduced itself with a timeline, which an etcd does not. */
+  readonly areAllKvorum: boolean;
   /** Brings {@link isOther} up to date, as far as that member answers. */
   identify(id: NodeId): Promise<void>;
 }
@@ -287,6 +289,10 @@ export class PeerLink {
 
   get meetsOtherTimeline(): boolean {
     return Boolean(this.#guard?.others.length);
+  }
+
+  get areAllKvorum(): boolean {
+    return this.#guard?.areAllKvorum === true;
   }
 
   async identify(id: NodeId): Promise<void> {

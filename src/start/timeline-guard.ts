@@ -84,6 +84,11 @@ export class TimelineGuard implements MessageGuard {
     return this.known.all.flatMap(({ id, isOther, answer }) => (isOther && answer ? id : []));
   }
 
+  get areAllKvorum(): boolean {
+    const { state, log } = this.#data;
+    return state.cluster.membersExcept(log.memberId).every(({ id }) => this.known.find(id)?.label);
+  }
+
   isOther(id: NodeId): boolean {
     return this.known.find(id)?.isOther === true;
   }

@@ -9,6 +9,7 @@ import { Admission } from '../../src/server/admission.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { LeaseForwarding } from '../../src/server/leases/lease-forwarding.js';
 import { Proposals } from '../../src/server/replication/proposals.js';
+import type { GuardedServer } from '../../src/start/guarded-server.js';
 import { LEAVES_FREE_BYTES } from '../../src/storage/space-budget.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
@@ -431,6 +432,19 @@ test('a member that stops and stalls does not delete a key that has won meanwhil
   follower.resume();
   await cluster.run(2000);
   assert.deepEqual([await keys(), endings], [['lock/7'], ['etcdserver: server stopped']]);
+});
+
+// An etcd would let a call win whose key has been deleted while it waited.
+test('a member that stops does not repeat the deletion while another member runs etcd', async () => {
+  const { cluster, leader, follower, third, cutOff, lock, keys } = await withHeldLock();
+  lock(follower);
+  await cluster.run(100);
+  cutOff(leader);
+  const { timelineGuard } = serverOf(follower) as GuardedServer;
+  timelineGuard.introduced(serverOf(third).memberId, undefined, []);
+  follower.service?.candidates.stop();
+  await cluster.run(3000);
+  assert.deepEqual(await keys(), ['lock/7', 'lock/holder']);
 });
 
 test('a member that leaves service answers a waiting Lock before it hangs up, and deletes its key', async () => {

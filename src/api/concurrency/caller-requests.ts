@@ -94,8 +94,8 @@ export class CallerRequests {
   }
 
   /**
-   * Like {@link takeBack}, but repeated if a leader loses it. That is safe because it spares the first key of the line,
-   * which is the only one that can have won.
+   * Like {@link takeBack}, but repeated if a leader loses it. It spares the first key of the line, the only one that can
+   * have won. No member may run etcd, where a call can win although its key was deleted while it waited.
    */
   async takeBackUnlessFirst(written: ExpectedKey, line: Line): Promise<void> {
     const { key, createRevision } = written;

@@ -138,7 +138,7 @@ export class Candidates {
         const candidate = await enter(waitingCall, { ...request, lease });
         shared.takeBack = () => {
           const deletion = requests.takeBack(candidate);
-          if (!this.#isLeaving) return deletion;
+          if (!this.#isLeaving || !this.#server.raft.peers.areAllKvorum) return deletion;
           // The answer waits for this, so it must end also if the leader has just died.
           return Promise.any([deletion, requests.takeBackUnlessFirst(candidate, line)]);
         };
