@@ -95,7 +95,7 @@ export class CallerRequests {
 
   /**
    * Like {@link takeBack}, but repeated if a leader loses it. It spares the first key of the line, the only one that can
-   * have won. No member may run etcd, where a call can win although its key was deleted while it waited.
+   * have won. Use it only if no member runs etcd, where a call can win although its key was deleted while it waited.
    */
   async takeBackUnlessFirst(written: ExpectedKey, line: Line): Promise<void> {
     const { key, createRevision } = written;
