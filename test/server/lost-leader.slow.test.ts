@@ -313,12 +313,25 @@ async function withHeldLock(server: Partial<ServerOptions> = {}) {
   const { cluster, third, at } = parts;
   await cluster.settle(at(third).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));
   await cluster.settle(at(third).call(KV.methods.put, { key: HOLDER }));
+  const lock = (
+    machine: SimMachine,
+    take = (): void => {},
+    ended = (_reason: string): void => {},
+  ) => {
+    const call = at(machine).open(Lock.methods.lock.path, { take, ended }) ?? assert.fail();
+    call.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
+    return call;
+  };
   return {
     ...parts,
-    lock(machine: SimMachine, take = (): void => {}, ended = (_reason: string): void => {}) {
-      const call = at(machine).open(Lock.methods.lock.path, { take, ended }) ?? assert.fail();
-      call.send(LockRequest.encode({ name: Buffer.from('lock'), lease: 7n }));
-      return call;
+    lock,
+    async winAtThird(): Promise<void> {
+      let hasWon = false;
+      lock(third, () => {
+        hasWon = true;
+      });
+      await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
+      await cluster.until(() => hasWon);
     },
     async keys(): Promise<string[]> {
       const range = { key: Buffer.from('lock/'), rangeEnd: Buffer.from('lock0') };
@@ -329,18 +342,13 @@ async function withHeldLock(server: Partial<ServerOptions> = {}) {
 }
 
 test('a former leader does not delete the key of a Lock that its client has since won elsewhere', async () => {
-  const { cluster, leader, third, at, cutOff, lock, keys } = await withHeldLock();
+  const { cluster, leader, cutOff, lock, winAtThird, keys } = await withHeldLock();
   const abandoned = lock(leader);
   await cluster.run(100);
   cutOff(leader);
   abandoned.cancel();
   await cluster.run(2800);
-  let hasWon = false;
-  lock(third, () => {
-    hasWon = true;
-  });
-  await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
-  await cluster.until(() => hasWon);
+  await winAtThird();
   cluster.network.healAll();
   await cluster.run(3000);
   assert.deepEqual(await keys(), ['lock/7']);
@@ -392,7 +400,7 @@ test('a member that stops just after its leader has died has the key deleted by 
 
 for (const how of ['gives up', 'is answered'] as const) {
   test(`a member that stops does not repeat the deletion for a client that ${how}, and wins elsewhere`, async () => {
-    const { cluster, leader, third, at, cutOff, lock, keys } = await withHeldLock();
+    const { cluster, leader, cutOff, lock, winAtThird, keys } = await withHeldLock();
     const call = lock(leader);
     await cluster.run(100);
     cutOff(leader);
@@ -400,12 +408,7 @@ for (const how of ['gives up', 'is answered'] as const) {
     await cluster.run(100);
     if (how === 'gives up') call.cancel();
     await cluster.run(4000);
-    let hasWon = false;
-    lock(third, () => {
-      hasWon = true;
-    });
-    await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
-    await cluster.until(() => hasWon);
+    await winAtThird();
     cluster.network.healAll();
     await cluster.run(3000);
     assert.deepEqual(await keys(), ['lock/7']);
@@ -413,7 +416,7 @@ for (const how of ['gives up', 'is answered'] as const) {
 }
 
 test('a member that stops and stalls does not delete a key that has won meanwhile, although its call is open', async () => {
-  const { cluster, leader, follower, third, at, lock, keys } = await withHeldLock();
+  const { cluster, leader, follower, third, lock, winAtThird, keys } = await withHeldLock();
   const endings: string[] = [];
   lock(follower, undefined, (reason) => endings.push(reason));
   await cluster.run(100);
@@ -423,12 +426,7 @@ test('a member that stops and stalls does not delete a key that has won meanwhil
   follower.pause();
   cluster.network.healAll();
   await cluster.settle(serverOf(leader).leadership.moveTo(serverOf(third).memberId));
-  let hasWon = false;
-  lock(third, () => {
-    hasWon = true;
-  });
-  await cluster.settle(at(third).call(Lock.methods.unlock, { key: HOLDER }));
-  await cluster.until(() => hasWon);
+  await winAtThird();
   follower.resume();
   await cluster.run(2000);
   assert.deepEqual([await keys(), endings], [['lock/7'], ['etcdserver: server stopped']]);
