@@ -2,16 +2,17 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import type { Member } from '../support/member.js';
+import { waitUntil } from '../support/wait.js';
 import { memberOn } from './support/members.js';
 
 /** More than may be committed and not applied before requests are refused. */
 const WRITES = 5200;
-const CUT_AT_EVERY_CHANCE = ['--snapshot-count=1', '--snapshot-catchup-entries=1'];
+const SNAPSHOT_COUNT = 1;
+const CUT_AT_EVERY_CHANCE = [`--snapshot-count=${SNAPSHOT_COUNT}`, '--snapshot-catchup-entries=1'];
 
 test('a WAL that was truncated at its very last entry is started from', async (context) => {
   const directory = join(temporaryDirectory(context), 'data');
@@ -46,14 +47,25 @@ async function fill(member: Member): Promise<void> {
 async function writeUntilCutAtTheEnd(member: Member): Promise<number> {
   const client = new EtcdClient(member.clientAddress);
   try {
+    let cutIndex = 0;
     for (let attempt = 0; attempt < 100; attempt++) {
       const revision = await client.put('key/0', `attempt ${attempt}`);
-      await delay(50);
-      const { raftIndex } = await client.call(Maintenance.methods.status, {});
-      if (member.output.includes(`"snapshot-index":${raftIndex}}`)) return revision;
+      const lastIndex = Number((await client.call(Maintenance.methods.status, {})).raftIndex);
+      if (lastIndex <= cutIndex + SNAPSHOT_COUNT) continue;
+      // A cut is due. An earlier one may still be running, and then ends before the last entry.
+      cutIndex = await waitForCutAfter(member, cutIndex);
+      if (cutIndex === lastIndex) return revision;
     }
-    throw new Error('the log was never cut at its end');
+    throw new Error(`the log was never cut at its end:\n${member.output}`);
   } finally {
     client.close();
   }
+}
+
+function waitForCutAfter(member: Member, index: number): Promise<number> {
+  return waitUntil(`a cut after entry ${index}`, () => {
+    const saved = member.output.matchAll(/"saved snapshot to disk".*"snapshot-index":(\d+)/g);
+    const newest = Number([...saved].at(-1)?.[1] ?? 0);
+    return newest > index && newest;
+  });
 }
