@@ -46,15 +46,16 @@ async function fill(member: Member): Promise<void> {
 /** Writes until nothing comes behind the newest cut; resolves to the revision there. */
 async function writeUntilCutAtTheEnd(member: Member): Promise<number> {
   const client = new EtcdClient(member.clientAddress);
+  const lastIndex = async (): Promise<number> =>
+    Number((await client.call(Maintenance.methods.status, {})).raftIndex);
   try {
     let cutIndex = 0;
     for (let attempt = 0; attempt < 100; attempt++) {
       const revision = await client.put('key/0', `attempt ${attempt}`);
-      const lastIndex = Number((await client.call(Maintenance.methods.status, {})).raftIndex);
-      if (lastIndex <= cutIndex + SNAPSHOT_COUNT) continue;
+      if ((await lastIndex()) <= cutIndex + SNAPSHOT_COUNT) continue;
       // A cut is due. An earlier one may still be running, and then ends before the last entry.
       cutIndex = await waitForCutAfter(member, cutIndex);
-      if (cutIndex === lastIndex) return revision;
+      if (cutIndex === (await lastIndex())) return revision;
     }
     throw new Error(`the log was never cut at its end:\n${member.output}`);
   } finally {
