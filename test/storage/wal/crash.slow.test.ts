@@ -15,7 +15,9 @@ it('every acknowledged entry is there after a kill, over segments and restarts',
   const directory = join(temporaryDirectory(test), 'wal');
   let acknowledged = 0;
   for (let round = 0; round < 8; round++) {
-    acknowledged = Math.max(acknowledged, await runAndKill(directory, systemRandom.below(200)));
+    // Every second writer ends an append first, however slow the disk is.
+    const told = await runAndKill(directory, round % 2, systemRandom.below(200));
+    acknowledged = Math.max(acknowledged, told);
     if (!(await walExists(nodeDisk, directory))) continue;
     const { entries, hardState } = await readLog(nodeDisk, directory);
     assert.ok(entries.length >= acknowledged, `${entries.length} of ${acknowledged}`);
@@ -28,15 +30,18 @@ it('every acknowledged entry is there after a kill, over segments and restarts',
   assert.ok(acknowledged > 0);
 });
 
-/** Resolves to the last index that the writer told as acknowledged. */
-async function runAndKill(directory: string, runMs: number): Promise<number> {
+/** Kills the writer `runMs` after so many appends; resolves to the last index that it told as acknowledged. */
+async function runAndKill(directory: string, appends: number, runMs: number): Promise<number> {
   const stdio = ['ignore', 'pipe', 'inherit'] as const;
   const child = spawn(process.execPath, [WRITER, directory], { stdio: [...stdio] });
   let output = '';
+  let lines = 0;
   const started = new Promise<void>((resolve) => {
     child.stdout?.on('data', (chunk: Buffer) => {
       output += chunk.toString();
-      resolve();
+      lines += chunk.toString().split('\n').length - 1;
+      // The first line says where the log stood.
+      if (lines > appends) resolve();
     });
   });
   const closed = once(child, 'close');
