@@ -9,7 +9,7 @@ import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { mountedDirectory, remount } from '../support/tmpfs.js';
-import { until } from '../support/wait.js';
+import { until, waitUntil } from '../support/wait.js';
 import { memberOn } from './support/members.js';
 
 const MIB = 2 ** 20;
@@ -27,13 +27,21 @@ async function start(context: TestContext, { sizeMib = 1000, hasWalDisk = false 
   await member.start();
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
+  const usedBytes = (): number => {
+    const { blocks, bfree, bsize } = statfsSync(directory);
+    return (blocks - bfree) * bsize;
+  };
   let next = 0;
   let revision = 0;
+  // The store writes after the answers, by tens of megabytes on a slow disk.
+  const whenStored = () =>
+    waitUntil('all values to reach the store', () => usedBytes() >= next * VALUE.length);
   return {
     member,
     client,
-    /** Scatters so many megabytes over a store of this size. */
-    async write(writtenMb: number, storeMb: number): Promise<void> {
+    whenStored,
+    /** Scatters so many megabytes over a store of this size; resolves to the last revision. */
+    async write(writtenMb: number, storeMb: number): Promise<number> {
       const put = () => ({
         requestPut: {
           key: Buffer.from(`${(next++ * 7919) % (storeMb * PUTS_PER_MB)}`),
@@ -46,11 +54,12 @@ async function start(context: TestContext, { sizeMib = 1000, hasWalDisk = false 
         });
         revision = header?.revision ?? 0;
       }
+      return revision;
     },
     compact: (at = revision) => client.call(KV.methods.compact, { revision: at }),
-    leaveFree(freeMib: number): void {
-      const { blocks, bfree, bsize } = statfsSync(directory);
-      remount(directory, `size=${(blocks - bfree) * bsize + freeMib * MIB}`);
+    async leaveFree(freeMib: number): Promise<void> {
+      await whenStored();
+      remount(directory, `size=${usedBytes() + freeMib * MIB}`);
     },
   };
 }
@@ -60,7 +69,7 @@ for (const hasWalDisk of [true, false]) {
     const subject = await start(context, { hasWalDisk });
     if (subject === undefined) return;
     await subject.write(100, 100);
-    subject.leaveFree(75);
+    await subject.leaveFree(75);
     for (let round = 0; round < 40; round++) {
       // Two sizes, so that the keys do not die in the order of their tables.
       await subject.write(4, 99 + (round % 2));
@@ -76,8 +85,8 @@ for (const rewriter of ['defrag', 'a compaction']) {
     const subject = await start(context, { hasWalDisk: true });
     if (subject === undefined) return;
     await subject.write(150, 150);
-    await subject.write(70, 149);
-    subject.leaveFree(240);
+    const readRevision = await subject.write(70, 149);
+    await subject.leaveFree(240);
     const session = connect(subject.member.clientUrl).on('error', () => {});
     context.after(() => session.destroy());
     const headers = {
@@ -95,6 +104,12 @@ for (const rewriter of ['defrag', 'a compaction']) {
     if (rewriter === 'defrag') await subject.client.call(Maintenance.methods.defragment, {});
     else await subject.compact();
     await subject.write(170, 150);
+    if (rewriter === 'a compaction') {
+      // A member looks at its dead records when clients write or compact. Now they surely crowd the disk.
+      await subject.whenStored();
+      await subject.compact(readRevision + 1);
+      await until(() => subject.member.output.includes('a snapshot that is being read keeps it'));
+    }
     const done = /finished defragment|freed the disk space/;
     assert.doesNotMatch(subject.member.output, done);
     session.destroy();
