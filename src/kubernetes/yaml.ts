@@ -1,5 +1,6 @@
-// Not the package yaml: we need kubectl's layout, and limits for hostile values.
 /** Writes YAML like `kubectl get -o yaml`: sorted keys, lists without indentation, long texts unchanged. */
+
+import { Document, type Node, Pair, Scalar, YAMLMap, YAMLSeq } from 'yaml';
 
 /** A JSON value, with integers of any size. */
 export type Value = null | boolean | number | bigint | RawJson | string | readonly Value[] | Fields;
@@ -33,87 +34,59 @@ export const MAX_DEPTH = 200;
  * a thousand times larger.
  */
 const MAX_LENGTH = 32 * 1024 * 1024;
-/** YAML requires a question mark before longer keys. */
-const MAX_SIMPLE_KEY_LENGTH = 128;
-const INDENTATION = 2;
 
 /**
  * Converts a value to a document that ends with a line break.
  * @throws YamlError if the nesting is too deep or the output too long
  */
 export function toYaml(value: Value): string {
-  const writer = new Writer();
-  writer.value(value, isBlock(value) ? 0 : INDENTATION);
-  return writer.finish();
+  // A text of several lines is indented at the top too, as it is in a list.
+  if (typeof value === 'string') return toYaml([value]).slice('- '.length);
+  // This schema knows only texts, so the package quotes nothing that `styleOf` leaves plain.
+  const document = new Document(null, { schema: 'failsafe' });
+  document.contents = toNodes(value);
+  const text = document
+    .toString({ indentSeq: false, lineWidth: 0, doubleQuotedAsJSON: true })
+    .replace(new RegExp(UNPRINTABLE, 'gu'), escaped);
+  checkLength(text.length);
+  return text;
 }
 
-class Writer {
-  readonly #parts: string[] = [];
-  #length = 0;
-  #depth = 0;
+function checkLength(length: number): void {
+  if (length > MAX_LENGTH) throw new YamlError('the output would be too long');
+}
 
-  /** Writes a value at the current position; its following lines start at `column`. */
-  value(value: Value, column: number): void {
-    if (!isBlock(value)) {
-      this.#text(scalarText(value, column));
-      return;
+function toNodes(root: Value): Node {
+  // The package has no limit, so count before it writes. Each level indents a line by about one space or more.
+  let indentation = 0;
+  const indent = (lineCount: number, depth: number): void => {
+    indentation += lineCount * depth;
+    checkLength(indentation);
+  };
+  const toNode = (value: Value, depth: number): Node => {
+    if (!isList(value) && !isFields(value)) {
+      const scalar = new Scalar(String(value));
+      if (typeof value === 'string') scalar.type = styleOf(value);
+      if (scalar.type === 'BLOCK_LITERAL') indent(scalar.value.match(/\n./g)?.length ?? 0, depth);
+      return scalar;
     }
-    if (++this.#depth > MAX_DEPTH) throw new YamlError('it is nested too deeply');
-    if (isList(value)) this.#list(value, column);
-    else this.#fields(value, column);
-    this.#depth--;
-  }
-
-  finish(): string {
-    this.#text('\n');
-    return this.#parts.join('');
-  }
-
-  #list(items: readonly Value[], column: number): void {
-    items.forEach((item, index) => {
-      if (index > 0) this.#line(column);
-      this.#text('- ');
-      this.value(item, column + INDENTATION);
-    });
-  }
-
-  #fields(object: Fields, column: number): void {
-    Object.entries(object)
-      .sort(([a], [b]) => compareKeys(a, b))
-      .forEach(([key, value], index) => {
-        if (index > 0) this.#line(column);
-        this.#key(key, column);
-        if (!isBlock(value)) {
-          this.#text(' ');
-          this.value(value, column + INDENTATION);
-          return;
-        }
-        const inner = isList(value) ? column : column + INDENTATION;
-        this.#line(inner);
-        this.value(value, inner);
+    const count = isList(value) ? value.length : Object.keys(value).length;
+    if (count > 0 && depth >= MAX_DEPTH) throw new YamlError('it is nested too deeply');
+    indent(Math.max(count - 1, 0), depth);
+    if (isList(value))
+      return Object.assign(new YAMLSeq(), { items: value.map((item) => toNode(item, depth + 1)) });
+    const items = Object.keys(value)
+      .sort(compareKeys)
+      .map((key) => {
+        const type = key.includes('\n') ? 'QUOTE_DOUBLE' : styleOf(key);
+        return new Pair(
+          Object.assign(new Scalar(key), { type }),
+          toNode(value[key] ?? null, depth + 1),
+        );
       });
-  }
-
-  #key(key: string, column: number): void {
-    const text = key.includes('\n') ? doubleQuoted(key) : scalarText(key, column);
-    if (text.length <= MAX_SIMPLE_KEY_LENGTH) {
-      this.#text(`${text}:`);
-      return;
-    }
-    this.#text(`? ${text}`);
-    this.#line(column);
-    this.#text(':');
-  }
-
-  #line(column: number): void {
-    this.#text(`\n${' '.repeat(column)}`);
-  }
-
-  #text(text: string): void {
-    this.#length += text.length;
-    if (this.#length > MAX_LENGTH) throw new YamlError('the output would be too long');
-    this.#parts.push(text);
-  }
+    return Object.assign(new YAMLMap(), { items });
+  };
+  return toNode(root, 0);
 }
 
 function isList(value: Value): value is readonly Value[] {
@@ -126,25 +99,16 @@ export function isFields(value: Value | undefined): value is Fields {
   return typeof value === 'object' && value !== null && !isList(value);
 }
 
-/** Whether a value is written on lines of its own. */
-function isBlock(value: Value): value is readonly Value[] | Fields {
-  return typeof value === 'object' && value !== null && Object.keys(value).length > 0;
-}
-
-function scalarText(value: Value, column: number): string {
-  if (typeof value === 'string') return stringText(value, column);
-  if (isList(value)) return '[]';
-  return isFields(value) ? '{}' : String(value);
-}
-
-function stringText(text: string, column: number): string {
-  if (UNPRINTABLE.test(text)) return doubleQuoted(text);
+/** The quotes that kubectl would choose. */
+function styleOf(text: string): Scalar.Type {
+  if (UNPRINTABLE.test(text)) return 'QUOTE_DOUBLE';
   // Quote trailing spaces: they are invisible, and some parsers drop them.
   const endsInSpaces = /[ \t]$/m.test(text) || text.trim() === '';
-  if (text.includes('\n')) return endsInSpaces ? doubleQuoted(text) : literal(text, column);
-  if (OTHER_TYPES.test(text)) return doubleQuoted(text);
-  if (NEEDS_QUOTES.test(text)) return `'${text.replaceAll("'", "''")}'`;
-  return text;
+  // kubectl's parser refuses a tab before it knows the indentation of a block.
+  const beginsWithTab = /^\n*\t/.test(text);
+  if (text.includes('\n')) return endsInSpaces || beginsWithTab ? 'QUOTE_DOUBLE' : 'BLOCK_LITERAL';
+  if (OTHER_TYPES.test(text)) return 'QUOTE_DOUBLE';
+  return NEEDS_QUOTES.test(text) ? 'QUOTE_SINGLE' : 'PLAIN';
 }
 
 /**
@@ -172,10 +136,6 @@ const OTHER_TYPES = new RegExp(
     .join('|'),
 );
 
-function doubleQuoted(text: string): string {
-  return JSON.stringify(text).replace(new RegExp(UNPRINTABLE, 'gu'), escaped);
-}
-
 /** Escapes what would end a comment or control a terminal. */
 export function toComment(text: string): string {
   return text.replace(new RegExp(`${UNPRINTABLE.source}|\\n`, 'gu'), escaped);
@@ -185,16 +145,6 @@ function escaped(character: string): string {
   const code = character.codePointAt(0) ?? 0;
   if (code > 0xffff) return `\\U${code.toString(16).padStart(8, '0')}`;
   return `\\u${code.toString(16).padStart(4, '0')}`;
-}
-
-/** Writes several lines unchanged, each indented to `column`. */
-function literal(text: string, column: number): string {
-  const body = text.replace(/\n$/, '');
-  const end = text === body ? '-' : /(?:^|\n)$/.test(body) ? '+' : '';
-  // Without an indentation number, leading spaces of the first line would be taken for indentation.
-  const hint = /^[ \n]/.test(text) ? '2' : '';
-  const lines = body.split('\n').map((line) => (line === '' ? '' : ' '.repeat(column) + line));
-  return `|${hint}${end}\n${lines.join('\n')}`;
 }
 
 /**

@@ -3,7 +3,7 @@ import test from 'node:test';
 import { parse } from 'yaml';
 import { type DocumentOptions, toDocument } from '../../src/kubernetes/index.js';
 import { messageNames, messageType } from '../../src/kubernetes/message-types.js';
-import { toYaml } from '../../src/kubernetes/yaml.js';
+import { toYaml, type Value } from '../../src/kubernetes/yaml.js';
 import fc from '../support/fast-check.js';
 import { readKnown } from './known-objects.js';
 
@@ -92,6 +92,7 @@ test('values that are no objects are shown as what they are', () => {
   assert.equal(shown('5'), '"5"\n');
   assert.equal(shown(''), '""\n');
   assert.equal(shown('two\nlines\n'), '|\n  two\n  lines\n');
+  assert.equal(shown('\n\ttab'), '"\\n\\ttab"\n');
   assert.equal(shown(' two\n '), '" two\\n "\n');
   assert.equal(
     shown('{"port":1,"big":12345678901234567890}'),
@@ -164,6 +165,15 @@ test('any text and any value come back from their YAML', async () => {
     }),
     { numRuns: 2000 },
   );
+});
+
+test('a value that is too deep, or too long once it is indented, is refused', () => {
+  const nested = (depth: number, value: Value): Value =>
+    depth === 0 ? value : [nested(depth - 1, value)];
+  assert.equal(toYaml(nested(200, 1)), `${'- '.repeat(200)}1\n`);
+  assert.throws(() => toYaml(nested(201, 1)), /nested too deeply/);
+  for (const long of [Array(200_000).fill(1), 'a\n'.repeat(200_000)])
+    assert.throws(() => toYaml(nested(190, long)), /too long/);
 });
 
 test('texts that older readers take for something else stand in quotes', () => {
