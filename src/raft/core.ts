@@ -77,8 +77,6 @@ export class RaftCore {
 
   /** Leader only: the target of the leadership transfer. */
   leadTransferee: NodeId = NO_NODE;
-  /** Leader only: another member was told to campaign at once, so the lease is not reliable in this term. */
-  leaseBroken = false;
   /** Leader only: no configuration change is proposed until everything up to this index is applied. */
   pendingConfIndex = 0;
   /** Leader only: approximate size of the data in the log that is not applied yet. */

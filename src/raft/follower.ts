@@ -11,7 +11,6 @@ import {
   stampTermOf,
 } from './extensions.js';
 import { restoreConfState } from './membership.js';
-import { ReadOnlyOption } from './options.js';
 import { ownReceipt } from './receipts.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { becomeFollower } from './transitions.js';
@@ -110,11 +109,6 @@ function forwardToLeader(core: RaftCore, message: Message, term = 0): void {
 
 /** Lets this member vote at once without changing its term. Used when the leader is known to be dead. */
 function forgetLeader(core: RaftCore): void {
-  if (core.options.readOnlyOption === ReadOnlyOption.leaseBased) {
-    // The leader relies on the lease, which this would break.
-    core.logger.error('leader is not forgotten: reads are lease-based');
-    return;
-  }
   if (core.leader === NO_NODE) return;
   core.logger.info('forgetting leader', { leader: formatNodeId(core.leader), term: core.term });
   core.leader = NO_NODE;

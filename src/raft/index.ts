@@ -34,7 +34,7 @@ export {
   isLocalTarget,
   type MessageFields,
 } from './messages.js';
-export { DEFAULT_MESSAGE_SIZE_BYTES, type RaftOptions, ReadOnlyOption } from './options.js';
+export { DEFAULT_MESSAGE_SIZE_BYTES, type RaftOptions } from './options.js';
 export { type BootstrapPeer, type RaftView, RawNode } from './raw-node.js';
 export type { Ready } from './ready.js';
 export { encodeSnapshot, type ReadLimits, readSnapshot } from './snapshot-codec.js';

@@ -269,6 +269,5 @@ export function forceTransfer(core: RaftCore): void {
 
 function sendTimeoutNow(core: RaftCore, target: Progress): void {
   core.logger.info('sends timeout-now', { to: formatNodeId(target.id), term: core.term });
-  core.leaseBroken = true;
   core.send({ type: MessageType.timeoutNow, to: target.id });
 }

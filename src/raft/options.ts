@@ -7,18 +7,6 @@ import { isLocalTarget } from './messages.js';
 import type { Storage } from './storage.js';
 import { NO_NODE, type NodeId } from './types.js';
 
-/** How the leader ensures that a read includes every write that was acknowledged before it. */
-export const ReadOnlyOption = {
-  /** A quorum confirms the leadership first (Raft thesis §6.4). Correct with any delay. */
-  safe: 'safe',
-  /**
-   * The leader relies on its quorum checks and sends no messages. This is correct only while clock drift and
-   * message delays stay below an election timeout. Needs `checkQuorum`.
-   */
-  leaseBased: 'lease-based',
-} as const;
-export type ReadOnlyOption = (typeof ReadOnlyOption)[keyof typeof ReadOnlyOption];
-
 /** The options of a core. The default of each option is given at the end of its comment. */
 export interface RaftOptions {
   readonly id: NodeId;
@@ -52,8 +40,6 @@ export interface RaftOptions {
   readonly checkQuorum?: boolean | undefined;
   /** Request votes without increasing the term first (Raft thesis §9.6). Default: false. */
   readonly preVote?: boolean | undefined;
-  /** Default: `safe`. */
-  readonly readOnlyOption?: ReadOnlyOption | undefined;
   /**
    * The leader does not check configuration changes, because the application serialises them. Default: false.
    */
@@ -122,7 +108,6 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     maxPendingReads: options.maxPendingReads ?? DEFAULT_PENDING_READS,
     checkQuorum: options.checkQuorum ?? false,
     preVote: options.preVote ?? false,
-    readOnlyOption: options.readOnlyOption ?? ReadOnlyOption.safe,
     disableConfChangeValidation: options.disableConfChangeValidation ?? false,
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
     fewerMessages: options.fewerMessages ?? false,
@@ -152,9 +137,5 @@ function validate(options: ResolvedOptions): void {
   demand(
     options.maxInflightBytes >= options.maxMessageSizeBytes,
     'max inflight bytes must be >= max message size',
-  );
-  demand(
-    options.readOnlyOption !== ReadOnlyOption.leaseBased || options.checkQuorum,
-    'CheckQuorum must be enabled when ReadOnlyOption is ReadOnlyLeaseBased',
   );
 }

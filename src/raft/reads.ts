@@ -1,7 +1,6 @@
 import { visibleIndex } from './announcements.js';
 import type { RaftCore } from './core.js';
 import { durableIndexOf, readerTermOf } from './extensions.js';
-import { ReadOnlyOption } from './options.js';
 import type { PendingRead } from './read-only.js';
 import { broadcastHeartbeat } from './replication.js';
 import { ProgressState } from './tracker/progress.js';
@@ -63,9 +62,8 @@ export function lowerProvisionalReads(core: RaftCore): void {
 function startRead(core: RaftCore, request: Message): void {
   const index = visibleIndex(core, (id) => (id === request.from ? durableIndexOf(request) : 0));
   const read = { request, index, number: core.readOnly.nextNumber() };
-  const leased = core.options.readOnlyOption === ReadOnlyOption.leaseBased && !core.leaseBroken;
   // The only voter needs no confirmation, because no other member can be elected.
-  if (leased || core.tracker.isOnlyVoter(core.id) || confirmsItself(core, request)) {
+  if (core.tracker.isOnlyVoter(core.id) || confirmsItself(core, request)) {
     answerConfirmed(core, read);
     return;
   }

@@ -36,7 +36,6 @@ function reset(core: RaftCore, term: number): void {
   core.commitAtBeat = 0;
   core.resetRandomizedElectionTicks();
   core.leadTransferee = NO_NODE;
-  core.leaseBroken = false;
   core.pendingConfIndex = 0;
   core.uncommittedBytes = 0;
   core.readOnly = new ReadOnlyQueue();

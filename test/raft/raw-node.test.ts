@@ -21,7 +21,6 @@ import {
   RaftInvariantError,
   RaftState,
   RawNode,
-  ReadOnlyOption,
 } from '../../src/raft/index.js';
 import { bytes, LoneNode } from './support/lone-node.js';
 
@@ -137,7 +136,6 @@ test('options that contradict each other are refused', () => {
     { electionTicks: 1 },
     { maxInflightMessages: 0 },
     { maxInflightBytes: 10, maxMessageSizeBytes: 20 },
-    { readOnlyOption: ReadOnlyOption.leaseBased },
   ];
   for (const part of bad) {
     const options = { id: 1n, electionTicks: 10, heartbeatTicks: 1, ...part };

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Message, MessageType, ReadOnlyOption } from '../../src/raft/index.js';
+import { type Message, MessageType } from '../../src/raft/index.js';
 import { Cluster } from './support/cluster.js';
 import { bytes, LoneNode } from './support/lone-node.js';
-
-const LEASE = { readOnlyOption: ReadOnlyOption.leaseBased, checkQuorum: true } as const;
 
 /** A leader of three that has committed the first entry of its term. */
 function readyLeader(raft = {}): LoneNode {
@@ -265,31 +263,5 @@ test('when a voter is removed, its missing confirmation is no longer waited for'
   read(node, 'a');
   node.raw.applyConfChange({ id: 0n, type: 1, nodeId: 2n, context: bytes('') });
   node.sent();
-  assert.deepEqual(answers(node), [['a', 1]]);
-});
-
-test('lease-based: answered at once while the lease lasts', () => {
-  const node = readyLeader(LEASE);
-  assert.deepEqual(read(node, 'a'), []);
-  assert.deepEqual(answers(node), [['a', 1]]);
-});
-
-test('lease-based: not before the first commit of the term', () => {
-  const node = new LoneNode({ raft: LEASE });
-  node.becomeLeader();
-  read(node, 'a');
-  assert.deepEqual(answers(node), []);
-  node.ack(2n, 1);
-  assert.deepEqual(answers(node), [['a', 1]]);
-});
-
-test('lease-based: once another was told to campaign, a quorum is asked again', () => {
-  const node = readyLeader(LEASE);
-  node.raw.transferLeader(2n);
-  const sent = node.sent();
-  assert.equal(sent[0]?.type, MessageType.timeoutNow);
-  const [heartbeat] = read(node, 'a');
-  assert.deepEqual(answers(node), [], 'voters need not wait for the lease to run out');
-  echo(node, heartbeat?.context ?? bytes(''), 3n);
   assert.deepEqual(answers(node), [['a', 1]]);
 });

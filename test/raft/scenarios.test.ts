@@ -26,6 +26,9 @@ const OUTSIDE_KINDS: Readonly<Record<string, () => Runner>> = {
   testdata: interactionRunner,
 };
 
+/** etcd never turns these on, so our core does not have them. */
+const LEASE_BASED_READS = 'forget_leader_read_only_lease_based.txt';
+
 function scenarioFiles(directory: string): string[] {
   if (!existsSync(directory)) return [];
   const names = readdirSync(directory).filter((name) => name.endsWith('.txt'));
@@ -59,6 +62,10 @@ if (outside !== '') {
   );
   assert.ok(files.length > 0, `KVORUM_RAFT_TESTDATA: no scenario files in ${outside}`);
   for (const { kind, path, newRunner } of files) {
-    test(`${kind}/${basename(path)}`, () => runFile(path, newRunner()));
+    const run = () => runFile(path, newRunner());
+    if (basename(path) === LEASE_BASED_READS)
+      test(`${kind}/${basename(path)} is refused`, () =>
+        assert.throws(run, /unknown argument read-only/));
+    else test(`${kind}/${basename(path)}`, run);
   }
 }

@@ -3,7 +3,6 @@ import {
   type ConfState,
   EMPTY_BYTES,
   type MessageType,
-  ReadOnlyOption,
 } from '../../../src/raft/index.js';
 import { argumentValues, type Block, positionalNumbers } from './datadriven.js';
 import { messageTypeByName, parseChanges } from './describe.js';
@@ -57,10 +56,7 @@ function addNodes(environment: InteractionEnvironment, block: Block): void {
     else if (key === 'disable-conf-change-validation') {
       template.disableConfChangeValidation = flag(value);
     } else if (key === 'step-down-on-removal') template.stepDownOnRemoval = flag(value);
-    else if (key === 'read-only') {
-      template.readOnlyOption =
-        value === 'lease-based' ? ReadOnlyOption.leaseBased : ReadOnlyOption.safe;
-    } else throw new Error(`unknown argument ${key}`);
+    else throw new Error(`unknown argument ${key}`);
   }
   template.appliedIndex = index;
   const count = Number(block.args[0]?.key);
