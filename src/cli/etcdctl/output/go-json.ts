@@ -23,7 +23,7 @@ const HTML_ESCAPES: Readonly<Record<string, string>> = {
 
 /**
  * Writes JSON like Go's encoding/json: without spaces, with `<`, `>` and `&` escaped, and with exact 64-bit
- * numbers, which JSON.stringify cannot write.
+ * numbers. Unlike JSON.stringify, it writes piece by piece, so the output may be longer than a string can be.
  */
 export function writeGoJson(value: GoJson, write: (text: string) => void): void {
   if (value === null || value === undefined) write('null');
