@@ -1,7 +1,8 @@
 /** Root's password where no client sets it: at the bootstrap of a cluster, and when it is lost. */
+import { isUtf8 } from 'node:buffer';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { compareSync, encodeBase64, hashSync } from 'bcryptjs';
 import type { Random } from '../base/random.js';
-import { decodeSecret } from '../base/secrets.js';
 import { User } from '../proto/generated/authpb.js';
 import type { Backend } from '../storage/backend/index.js';
 import {
@@ -77,8 +78,10 @@ export const isRootPassword = (auth: Pick<AuthView, 'user'>, password: string): 
  * @throws Error that says what is wrong, and nothing of the content
  */
 export function parsePasswordFile(bytes: Uint8Array): string {
-  const password = decodeSecret(bytes)?.replace(/[\r\n]\s*$/, '');
-  if (password === undefined) throw new Error('the password is not text in UTF-8');
+  const password = legacyHookDecode(bytes).replace(/[\r\n]\s*$/, '');
+  // Bytes that are not text have become U+FFFD, and nobody could type that password.
+  if (password.includes('\ufffd') && !isUtf8(bytes))
+    throw new Error('the password is not text in UTF-8');
   if (password.trim() === '') throw new Error('the password is empty');
   if (/[\r\n]/.test(password)) throw new Error('the password must be the only line');
   if (/\p{Cc}/u.test(password)) throw new Error('the password has a control character');

@@ -1,6 +1,7 @@
 import { accessSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { withCause } from '../base/errors.js';
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 import { eventFields } from '../base/log-events.js';
@@ -36,7 +37,6 @@ import {
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
 import { memberVariables } from './variables.js';
-import { decodeFile } from './yaml-text.js';
 
 export interface LoadDependencies extends Machine {
   /** @throws an error with a `code` if the file cannot be read */
@@ -48,7 +48,7 @@ export interface LoadDependencies extends Machine {
 /** The real file system and network. */
 export const systemDependencies: LoadDependencies = {
   readTextFile: async (path) =>
-    decodeFile((await readPipe(path, MAX_PIPE_BYTES)) ?? (await readFile(path))),
+    legacyHookDecode((await readPipe(path, MAX_PIPE_BYTES)) ?? (await readFile(path))),
   detectDefaultHost,
   hasLog,
   isAccessible(path, mode) {

@@ -7,17 +7,9 @@ import type * as Yaml from 'yaml';
 /** Each change reads the text again. Beyond this many, the parser reports the next as an error. */
 const MAX_CHANGES = 200;
 
-/** UTF-16 if the file begins with its byte order mark, as Windows' tools write it; or else UTF-8. */
-export function decodeFile(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2);
-  if (mark !== 'fffe' && mark !== 'feff') return bytes.toString('utf8');
-  const units = Buffer.from(bytes.subarray(0, bytes.length - (bytes.length % 2)));
-  return (mark === 'feff' ? units.swap16() : units).toString('utf16le');
-}
-
-/** Without byte order mark, and with `\n` for every line break of YAML 1.1. */
+/** With `\n` for every line break of YAML 1.1. */
 export function withPlainBreaks(text: string): string {
-  return text.replace(/^\ufeff+/, '').replace(/\r\n?|[\x85\u2028\u2029]/g, '\n');
+  return text.replace(/\r\n?|[\x85\u2028\u2029]/g, '\n');
 }
 
 /**

@@ -1,10 +1,12 @@
 /** How configuration files are typed and saved, and the settings of older releases. */
 
 import assert from 'node:assert/strict';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadConfig } from '../../src/config/index.js';
-import { decodeFile } from '../../src/config/yaml-text.js';
+import { systemDependencies } from '../../src/config/load.js';
 
 async function load(argv: string[], variables = {}, file = '', hasData = false) {
   const request = await loadConfig(argv, variables, {
@@ -27,11 +29,14 @@ test('words that only look like numbers are text', async () => {
 });
 
 test('a file is read with any line break, and in UTF-16', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'kvorum-config-'));
+  const path = join(directory.path, 'c.yml');
   for (const lineBreak of ['\n', '\r\n', '\r', '\x85']) {
     const text = `\ufeff${['# settings', 'name: ä', 'max-wals: 7', ''].join(lineBreak)}`;
     const littleEndian = Buffer.from(text, 'utf16le');
     for (const bytes of [Buffer.from(text), littleEndian, Buffer.from(littleEndian).swap16()]) {
-      const { name, maxWals } = await read(decodeFile(bytes));
+      await writeFile(path, bytes);
+      const { name, maxWals } = await read(await systemDependencies.readTextFile(path));
       assert.deepEqual([name, maxWals], ['ä', 7]);
     }
   }

@@ -15,6 +15,12 @@ test('a password file may be saved by any editor', () => {
   const texts = ['sé same', 'sé same\n \n', '\ufeffsé same\r\n'].map((text) => Buffer.from(text));
   for (const bytes of [...texts, wide(), wide().swap16()])
     assert.equal(parsePasswordFile(bytes), 'sé same');
+  assert.equal(parsePasswordFile(Buffer.from('a\ufffd')), 'a\ufffd');
+});
+
+test('a password file with bytes that are not text is refused', () => {
+  for (const bytes of ['xyz\xe9', '\xff\xfex\0y', '\xff\xfex\0\0\xd8'])
+    assert.throws(() => parsePasswordFile(Buffer.from(bytes, 'latin1')), /is not text in UTF-8/);
 });
 
 test('a password file that leaves a doubt is refused without its content', () => {

@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { errorText } from '../../base/errors.js';
-import { decodeSecret } from '../../base/secrets.js';
 import { nodeDisk, readFileOrPipe } from '../../storage/disk.js';
 import { BackupError, DamageError, WrongKeyError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
@@ -33,7 +33,7 @@ export async function readKey(path: string): Promise<Buffer> {
       cause: error,
     });
   });
-  const text = decodeSecret(bytes)?.trim() ?? '';
+  const text = legacyHookDecode(bytes).trim();
   if (KEY_TEXT.test(text)) return Buffer.from(text, 'hex');
   const made = '64 hexadecimal digits, as "openssl rand -hex 32" makes them';
   throw new BackupError(`${path} holds no key: that is ${made}`);

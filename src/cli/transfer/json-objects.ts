@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { bytesOfText } from '../../base/byte-text.js';
 
 /** Far above the largest request of a server, in base64. */
@@ -47,8 +48,8 @@ export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerato
   let isAtStart = true;
   for await (const chunk of withReadableHead(chunks)) {
     if (chunk.length === 0) continue;
-    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[chunk[0] as 254 | 255] ?? 'utf-8';
-    decoder ??= new TextDecoder(encoding, { fatal: true });
+    // Not `legacyHookDecode`: it needs the whole file, and would store U+FFFD for damaged bytes.
+    decoder ??= new TextDecoder(getBOMEncoding(chunk) ?? undefined, { fatal: true });
     const text = decode(chunk);
     yield* splitter.take(isAtStart ? text.replace(PROMPT, '') : text);
     isAtStart = false;

@@ -9,8 +9,6 @@ export interface PemBlock {
 const BEGIN = '-----BEGIN ';
 const END = '-----END ';
 const DASHES = '-----';
-/** What Windows' editors put before a text in UTF-8. Go would overlook the first block. */
-const BYTE_ORDER_MARK = /^\xef\xbb\xbf/;
 
 /**
  * The blocks of a PEM file, as Go finds them: the first and the last line of a block are not
@@ -18,7 +16,8 @@ const BYTE_ORDER_MARK = /^\xef\xbb\xbf/;
  * text and damaged blocks are skipped, so a block that is commented out does not count.
  */
 export function pemBlocks(file: Buffer): PemBlock[] {
-  const lines = file.toString('latin1').replace(BYTE_ORDER_MARK, '').split('\n');
+  // This drops the byte order mark of Windows' editors, with which Go would overlook the first block.
+  const lines = new TextDecoder().decode(file).split('\n');
   const blocks: PemBlock[] = [];
   let first = -1;
   for (const [index, line] of lines.entries()) {
