@@ -1,16 +1,26 @@
 /** What Jest, Yarn, Bun and Deno do to the package, imitated. package/runtimes.full.test.ts runs the real ones. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { projectWithPackage } from '../promises/project.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The output of a program that must end cleanly. `preload` runs first, also in its threads and children. */
 async function run(t: TestContext, program: string, preload = ''): Promise<string> {
-  const [cwd, temporary] = [projectWithPackage(t), temporaryDirectory(t)];
+  const [cwd, temporary] = [temporaryDirectory(t), temporaryDirectory(t)];
+  mkdirSync(join(cwd, 'node_modules'));
+  // On Windows, only junctions need no privilege. Other platforms ignore the type.
+  symlinkSync(repositoryRoot, join(cwd, 'node_modules', 'kvorum'), 'junction');
   writeFileSync(join(cwd, 'preload.cjs'), preload);
   writeFileSync(join(cwd, 'main.cjs'), `(async () => {${program}})();`);
   const environment = { TMPDIR: temporary, NODE_OPTIONS: '--require=./preload.cjs' };
