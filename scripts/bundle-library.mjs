@@ -79,6 +79,7 @@ export async function writeEntries(root) {
   for (const [name, path] of MODULES) {
     const exported = await namesExportedBy(join(root, 'dist', 'src', path));
     writeFileSync(join(directory, `${name}.js`), moduleEntry(name, exported));
-    writeFileSync(join(directory, `${name}.cjs`), commonEntry(name));
+    // `require('kvorum')` gets src/library/common.cts.
+    if (name !== 'index') writeFileSync(join(directory, `${name}.cjs`), commonEntry(name));
   }
 }

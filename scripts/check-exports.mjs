@@ -6,8 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..');
 /** Users import these files (`exports` in package.json), bin/ calls them, or they are generated. */
-const EXEMPT =
-  `library/index. library/common. library/paths/ embed/index. config/index. discovery/index. base/clock.
+const EXEMPT = `library/index. library/common. library/paths/ embed/index. discovery/index.
   base/logger. base/random. cli/etcdctl. cli/programs. proto/generated/`.split(/\s+/);
 
 const NAMED = /^(import|export)(?: type)? \{([^}]*)\}\s+from\s+'(\.[^']+)'/gm;

@@ -1,8 +1,4 @@
-/**
- * The forms in which programs may write a configuration. A program that compiles and runs once must
- * do so with every later version. So the required fields are named here, and every field that
- * {@link Config} gains is optional for programs and gets its default.
- */
+/** The two forms in which programs write a configuration: with `authToken` as text, or parsed. */
 import { misspelledName, sameName } from '../base/spelling.js';
 import { formatAuthToken, parseAuthToken } from './auth-token.js';
 import type { BackupConfig } from './backup.js';
@@ -10,75 +6,24 @@ import type { AuthTokenConfig, Config, DiscoveryConfig } from './config.js';
 import { defaultConfig } from './load.js';
 import type { ListenUrl } from './urls.js';
 
-/** `Shape` with all but the named fields optional. */
-type Requiring<Shape, Name extends keyof Shape> = Pick<Shape, Name> & Partial<Omit<Shape, Name>>;
-
-// biome-ignore format: one name a line would fill two screens
-type CommonField =
-  | 'name' | 'dataDir' | 'walDir' | 'snapshotCount' | 'snapshotCatchupEntries' | 'maxWals'
-  | 'heartbeatIntervalMs' | 'electionTimeoutMs' | 'initialElectionTickAdvance' | 'preVote'
-  | 'unsafeNoFsync' | 'forceNewCluster' | 'memoryMlock' | 'listenClientUrls'
-  | 'listenClientHttpUrls' | 'listenPeerUrls' | 'listenMetricsUrls' | 'advertiseClientUrls'
-  | 'initialAdvertisePeerUrls' | 'initialCluster' | 'initialClusterState' | 'initialClusterToken'
-  | 'strictReconfigCheck' | 'maxLearners' | 'quotaBackendBytes' | 'backendCacheBytes'
-  | 'backendBatchIntervalMs' | 'backendBatchLimit' | 'bootstrapDefragThresholdMegabytes'
-  | 'compactionBatchLimit' | 'compactionSleepIntervalMs' | 'autoCompaction' | 'corruptCheckTimeMs'
-  | 'compactHashCheckTimeMs' | 'maxTxnOps' | 'maxRequestBytes' | 'maxConcurrentStreams'
-  | 'grpcTransport' | 'grpcKeepaliveMinTimeMs' | 'grpcKeepaliveIntervalMs'
-  | 'grpcKeepaliveTimeoutMs' | 'enableGrpcGateway' | 'watchProgressNotifyIntervalMs'
-  | 'warningApplyDurationMs' | 'warningUnaryRequestDurationMs' | 'downgradeCheckTimeMs'
-  | 'raftReadTimeoutMs' | 'raftWriteTimeoutMs' | 'socketReusePort' | 'clientTls' | 'peerTls'
-  | 'cipherSuites' | 'tlsMinVersion' | 'tlsMaxVersion' | 'selfSignedCertValidityYears'
-  | 'corsOrigins' | 'hostWhitelist' | 'bcryptCost' | 'enablePprof' | 'extensiveMetrics'
-  | 'featureGates' | 'logging' | 'tracing';
-
-type Backup = Requiring<
-  BackupConfig,
-  'url' | 'encryptionKeyFile' | 'baseIntervalMs' | 'retentionMs'
->;
-
-/** What all forms have in common. */
-interface Common
-  extends Requiring<Omit<Config, 'authToken' | 'discovery' | 'backup'>, CommonField> {
-  readonly discovery: Requiring<DiscoveryConfig, Exclude<keyof DiscoveryConfig, 'serverName'>>;
-  readonly backup?: Backup;
-}
-
-/** The fields that only {@link TextConfig} has. */
-interface TextFields {
-  /** The lifetime of a `simple` token. */
-  readonly authTokenTtlSeconds: number;
-  /** Without effect: LevelDB has no free list. */
-  readonly backendFreelistType: 'array' | 'map';
-  /** Without effect: every listener sets SO_REUSEADDR. */
-  readonly socketReuseAddress: boolean;
-}
-
 /** The `Config` of `kvorum`: `authToken` is the text of `--auth-token`. */
-export interface TextConfig extends Common, TextFields {
+export interface TextConfig extends Omit<Config, 'authToken'> {
   /** `simple`, or `jwt,` and its options. */
   readonly authToken: string;
+  /** The lifetime of a `simple` token. */
+  readonly authTokenTtlSeconds: number;
 }
 
-type ParsedField = 'maxSnapshots' | 'leaderPriority' | 'listenUiUrls' | 'learnerReads' | 'auditLog';
-
-/** The `Config` of `kvorum/embed`: `authToken` is parsed. */
-export interface ParsedConfig extends Omit<Common, ParsedField>, Pick<Config, ParsedField> {
-  readonly authToken: AuthTokenConfig;
-  readonly discovery: DiscoveryConfig;
-  readonly backup: Backup;
+/** A configuration in either form. A field that is left out has its default. */
+export interface AnyConfig extends Partial<Omit<TextConfig, 'authToken' | 'discovery' | 'backup'>> {
+  /** By this field, `startServer` tells a configuration from its options. */
+  readonly listenClientUrls: Config['listenClientUrls'];
+  readonly authToken?: string | AuthTokenConfig;
+  readonly discovery?: Partial<DiscoveryConfig>;
+  readonly backup?: Partial<BackupConfig>;
 }
 
-/** A configuration in either form. */
-export interface AnyConfig extends Common, Partial<TextFields> {
-  readonly authToken: string | AuthTokenConfig;
-}
-
-const TEXT_DEFAULTS: TextFields = {
-  authTokenTtlSeconds: 300,
-  backendFreelistType: 'map',
-  socketReuseAddress: false,
-};
+const TEXT_DEFAULTS = { authTokenTtlSeconds: 300 };
 
 /**
  * The defaults with `fields`, in the form that the server uses.
@@ -86,8 +31,8 @@ const TEXT_DEFAULTS: TextFields = {
  */
 export function completeConfig(fields: Partial<AnyConfig> = {}): Config {
   const defaults = defaultConfig();
-  const models = { ...defaults, ...TEXT_DEFAULTS, authToken: undefined };
-  const given = withoutUndefined(checkedFields(fields, models));
+  checkFields(fields, { ...defaults, ...TEXT_DEFAULTS, authToken: undefined });
+  const given = withoutUndefined(fields);
   const { authToken = 'simple', authTokenTtlSeconds = TEXT_DEFAULTS.authTokenTtlSeconds } = given;
   return Object.freeze({
     ...defaults,
@@ -123,9 +68,8 @@ function withoutUndefined<Shape extends object>(fields: Shape): Partial<Shape> {
  * Does for JavaScript what the compiler does for TypeScript: the text 'false' would be true. A
  * field whose default is undefined may hold anything.
  */
-function checkedFields<Shape extends object>(given: Shape, defaults: object, prefix = ''): Shape {
+function checkFields(given: object, defaults: object, prefix = ''): void {
   const known = new Map<string, unknown>(Object.entries(defaults));
-  let checked = given;
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue;
     if (!known.has(name)) checkUnknownField(given, name, [...known.keys()], prefix);
@@ -133,15 +77,12 @@ function checkedFields<Shape extends object>(given: Shape, defaults: object, pre
     if (model === undefined) continue;
     const path = prefix + name;
     const type = typeName(model);
-    let taken = value;
-    if (typeName(value) !== type) taken = converted(value, type, path);
-    else if (type === 'an object') taken = checkedFields(value, model as object, `${path}.`);
+    if (typeName(value) !== type) throw new TypeError(`${path} must be ${type}`);
+    if (type === 'an object') checkFields(value, model as object, `${path}.`);
     if (/^listen.*Urls$/.test(path) && !value.every(hasAddress)) {
       throw new TypeError(`${path} takes objects like ${LISTEN_URL_EXAMPLE}`);
     }
-    if (taken !== value) checked = { ...checked, [name]: taken };
   }
-  return checked;
 }
 
 /**
@@ -156,19 +97,6 @@ function checkUnknownField(given: object, name: string, known: string[], prefix:
     sameName(name, known) !== undefined && Reflect.get(given, name) !== Reflect.get(given, meant);
   if (isLost) throw new TypeError(text);
   process.emitWarning(text);
-}
-
-/** Takes a value of another type, with a warning, if JavaScript reads it as it is meant: '100', or 1 for true. */
-function converted(value: unknown, type: string, path: string): unknown {
-  const text = `${path} must be ${type}`;
-  let result: unknown;
-  if (type === 'a number' && /^-?\d+(?:\.\d+)?$/.test(String(value))) result = Number(value);
-  else if (type === 'a boolean' && (!value || /^(?:1|true|yes|on)$/i.test(String(value))))
-    result = Boolean(value);
-  else if (type === 'a string' && typeof value === 'number') result = String(value);
-  else throw new TypeError(text);
-  process.emitWarning(text);
-  return result;
 }
 
 function typeName(value: unknown): string {

@@ -29,7 +29,6 @@ export { FLAG_NAMES } from './flags.js';
 export {
   type AnyConfig,
   completeConfig,
-  type ParsedConfig,
   type TextConfig,
   textConfig,
 } from './forms.js';

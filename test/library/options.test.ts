@@ -21,11 +21,10 @@ test('an unknown option gets a warning with the nearest right one, and the serve
   ]);
 });
 
-test('a field whose meaning is plain, or whose name is only similar, gets a warning', (t) => {
+test('a field whose name is only similar gets a warning', (t) => {
   const warnings = warningsOf(t);
-  const given = { maxTxnOps: '200', preVote: 0, name: 1, names: ['a'] };
-  const { maxTxnOps, preVote, name } = Reflect.apply(defaultConfig, undefined, [given]);
-  assert.deepEqual([maxTxnOps, preVote, name, warnings.length], [200, false, '1', 4]);
+  Reflect.apply(defaultConfig, undefined, [{ names: ['a'] }]);
+  assert.deepEqual(warnings, ['a configuration has no field "names". Did you mean name?']);
 });
 
 test('an unknown flag, and an option that would lose the data, are refused', async () => {
@@ -78,6 +77,9 @@ test('a field of another type is refused, at any depth, and an undefined one is 
   const { clientTls, dataDir } = defaultConfig();
   const cases: [unknown, RegExp][] = [
     [{ quotaBackendBytes: '8Gi' }, /quotaBackendBytes must be a number$/],
+    [{ maxTxnOps: '200' }, /maxTxnOps must be a number$/],
+    [{ preVote: 0 }, /preVote must be a boolean$/],
+    [{ name: 1 }, /name must be a string$/],
     [{ forceNewCluster: 'false' }, /forceNewCluster must be a boolean$/],
     [{ hostWhitelist: 'a.example.com' }, /hostWhitelist must be an array$/],
     [{ clientTls: { ...clientTls, autoTls: 'no' } }, /clientTls.autoTls must be a boolean$/],

@@ -57,9 +57,7 @@ test('a server starts from a sandbox, and its directory goes with the process', 
 
 test('each path has the exports that its types declare, however it is loaded', async (t) => {
   const { exports } = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
-  const paths = Object.keys(exports).filter(
-    (path) => !['.', './*', './package.json'].includes(path),
-  );
+  const paths = Object.keys(exports).filter((path) => exports[path].types);
   assert.ok(paths.includes('./embed'));
   const program = `${SANDBOX}
     const { deepEqual } = require('node:assert/strict');
@@ -70,7 +68,7 @@ test('each path has the exports that its types declare, however it is loaded', a
       const imported = { ...(await import('kvorum' + path.slice(1))) };
       deepEqual(Object.keys(imported), names);
       for (const load of [require, sandboxed]) {
-        deepEqual(load('kvorum' + entry.require.slice(1)), imported);
+        deepEqual(load(require('node:url').fileURLToPath(new URL(entry.require, root))), imported);
       }
     }
   `;
@@ -123,7 +121,7 @@ test('an installed library is known by its own path, which coverage reports leav
 });
 
 test('the clock works without eventLoopUtilization()', async (t) => {
-  const program = `console.log((await import('kvorum/dist/src/base/clock.js')).systemClock.idleMs());`;
+  const program = `console.log((await import('kvorum/clock')).systemClock.idleMs());`;
   assert.equal(await run(t, program, 'performance.eventLoopUtilization = undefined;'), '0');
 });
 
@@ -180,7 +178,7 @@ test('a directory that cannot be removed at the exit is reported, and the others
       rmSync(...args);
       if (calls === 1) throw new Error('planted');
     };
-    const { makeTemporaryDirectory } = await import('kvorum/dist/src/library/temporary-directory.js');
+    const { makeTemporaryDirectory } = await import(${JSON.stringify(import.meta.resolve('../../src/library/temporary-directory.js'))});
     for (let count = 0; count < 3; count++) makeTemporaryDirectory();
     try { process.exit(); } catch ({ message }) { console.log(message); process.exit(); }
   `;
@@ -278,7 +276,7 @@ test("the user's own stubs reach the user's later imports", async (t) => {
       require(name)[method] = () => console.log(method);
       (await import(name))[method]();
     };
-    await import('kvorum/dist/src/base/clock.js');
+    await import('kvorum/clock');
     await stub('node:fs', 'watch');
     const { startServer } = await import('kvorum');
     await stub('node:https', 'get');
@@ -402,7 +400,7 @@ test('fake timers that end before the first start are not kept', async (t) => {
 
 test('the clock works after fake timers have replaced `performance`', async (t) => {
   const program = `
-    const { systemClock } = await import('kvorum/dist/src/base/clock.js');
+    const { systemClock } = await import('kvorum/clock');
     globalThis.performance = { eventLoopUtilization() {} };
     console.log(typeof systemClock.idleMs());
   `;

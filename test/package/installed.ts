@@ -24,14 +24,42 @@ const USE = `
   })();
 `;
 
+/** Uses each path of `exports`, and both forms of a configuration. */
+const PATHS = `
+  import { createRequire } from 'node:module';
+  import { type Config, defaultConfig } from 'kvorum';
+  import { type Clock, systemClock } from 'kvorum/clock';
+  import { loadConfig, StartError } from 'kvorum/config';
+  import { type Resolver, systemResolver } from 'kvorum/discovery';
+  import * as embed from 'kvorum/embed';
+  import { type Logger, silentLogger } from 'kvorum/logger';
+  import { type Random, systemRandom } from 'kvorum/random';
+
+  const { resolve } = createRequire(import.meta.url);
+  resolve('kvorum/bin/kvorum');
+  resolve('kvorum/deploy/etcd.service');
+  resolve('kvorum/proto/kvorumpb/inspect.proto');
+  resolve('kvorum/package.json');
+
+  const refusal = await loadConfig(['--max-txn-ops=many'], {}).catch((error) => error);
+  if (!(refusal instanceof StartError)) throw new Error('not refused');
+  const request = await loadConfig(['--data-dir', import.meta.dirname + '/paths.etcd'], {});
+  if (request.action !== 'start') throw new Error(request.action);
+  const free = { kind: 'tcp', text: 'http://127.0.0.1:0', secure: false, address: '127.0.0.1', port: 0 } as const;
+  const parsed: embed.Config = embed.defaultConfig({ ...request.config, listenClientUrls: [free], listenPeerUrls: [free] });
+  const config: Config = defaultConfig(parsed);
+  const tools: { clock: Clock; logger: Logger; random: Random; resolver: Resolver } =
+    { clock: systemClock, logger: silentLogger, random: systemRandom, resolver: systemResolver };
+  const member = await embed.startServer(config, tools);
+  console.log(await (await fetch(member.clientUrls[0] + '/health')).text());
+  await member.stop();
+`;
+
 /** Programs by the names of their files, which tell Node.js what they are. */
 const PROGRAMS = {
   'modern.mjs': `import { startCluster, startServer } from 'kvorum'; ${USE}`,
   'common.cjs': `const { startCluster, startServer } = require('kvorum'); ${USE}`,
-  'embed.mjs': `
-    import { defaultConfig, startServer } from 'kvorum/embed';
-    console.log(typeof startServer, defaultConfig().name);
-  `,
+  'paths.mts': PATHS,
 };
 
 /** What the types say, and what they refuse. */
@@ -86,6 +114,12 @@ async function checkTypes(
 }
 
 async function tryPrograms(t: TestContext, directory: string): Promise<void> {
+  await t.test('a program names every path that it exports', () => {
+    const manifest = readFileSync(join(directory, 'node_modules/kvorum/package.json'), 'utf8');
+    for (const path of Object.keys(JSON.parse(manifest).exports))
+      assert.match(PATHS, RegExp(`'kvorum${path.slice(1).replace('*', '.+')}'`));
+  });
+
   await t.test('programs use it, as ES modules and as CommonJS', async () => {
     const outputs: Record<string, string> = {};
     for (const [name, text] of Object.entries(PROGRAMS)) {
@@ -93,11 +127,11 @@ async function tryPrograms(t: TestContext, directory: string): Promise<void> {
       const { stdout, stderr } = await runCommand(process.execPath, [join(directory, name)]);
       outputs[name] = stdout + stderr;
     }
-    const healthy = '{"health":"true","reason":""}\n'.repeat(2);
+    const healthy = '{"health":"true","reason":""}\n';
     assert.deepEqual(outputs, {
-      'modern.mjs': healthy,
-      'common.cjs': healthy,
-      'embed.mjs': 'function default\n',
+      'modern.mjs': healthy.repeat(2),
+      'common.cjs': healthy.repeat(2),
+      'paths.mts': healthy,
     });
   });
 
@@ -111,6 +145,7 @@ async function tryPrograms(t: TestContext, directory: string): Promise<void> {
       'vitest.d.ts': VITEST,
       'modern.mts': TYPED,
       'common.cts': TYPED,
+      'paths.mts': PATHS,
     });
   });
 }

@@ -31,20 +31,12 @@ test('a suite that does not exist is answered with those that do', needsPosix('s
   assert.match(stderr, /NAME is one of: chart image .* windows\n$/);
 });
 
-test('a named path and its path of earlier versions lead to the same files', () => {
-  const earlier = {
-    './config': './dist/src/config/index.js',
-    './clock': './dist/src/base/clock.js',
-    './logger': './dist/src/base/logger.js',
-    './random': './dist/src/base/random.js',
-    './discovery': './dist/src/embed/discovery/index.js',
-  };
-  for (const [name, path] of Object.entries(earlier)) {
-    assert.deepEqual(
-      Object.entries(manifest.exports[name]),
-      Object.entries(manifest.exports[path]),
-    );
-  }
+test('the package exports the paths that the manual shows, and its manifest', () => {
+  const manual = readFileSync(join(repositoryRoot, 'docs', 'library.md'), 'utf8');
+  const shown =
+    manual.match(/^\| `kvorum.*? \|/gm)?.flatMap((cell) => cell.match(/kvorum[^`]*/g) ?? []) ?? [];
+  const paths = shown.map((path) => path.replace('kvorum', '.').replace('…', '*'));
+  assert.deepEqual(Object.keys(manifest.exports).sort(), [...paths, './package.json'].sort());
 });
 
 test('packages whose files or internals we rely on are pinned', () => {

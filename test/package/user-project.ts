@@ -21,8 +21,9 @@ const MODULES = Object.entries({
   embed: 'kvorum/embed',
   config: 'kvorum/config',
   clock: 'kvorum/clock',
-  // A path of earlier versions, which each package manager and runtime must resolve too.
-  logger: 'kvorum/dist/src/base/logger.js',
+  logger: 'kvorum/logger',
+  random: 'kvorum/random',
+  discovery: 'kvorum/discovery',
 });
 const IMPORTED = `
   import features from './features.cjs';

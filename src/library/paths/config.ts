@@ -1,8 +1,13 @@
-/** `kvorum/dist/src/config/index.js`: configurations in the form of `kvorum`'s `Config`. */
+/** `kvorum/config`: configurations in the form of `kvorum`'s `Config`. */
 import * as config from '../../config/index.js';
 
-export * from '../../config/index.js';
-export { type TextConfig as Config, textConfig as defaultConfig } from '../../config/index.js';
+export {
+  type Environment,
+  type Notice,
+  StartError,
+  type StartReport,
+  type TextConfig as Config,
+} from '../../config/index.js';
 
 export type LaunchRequest =
   | Exclude<config.LaunchRequest, { action: 'start' }>
@@ -19,13 +24,4 @@ export async function loadConfig(
   const request = await config.loadConfig(...args);
   if (request.action !== 'start') return request;
   return { ...request, config: config.textConfig(request.config) };
-}
-
-/** @throws StartError if the settings for a new cluster are invalid */
-export function verifyBootstrap(given: config.AnyConfig): config.InitialCluster {
-  return config.verifyBootstrap(config.completeConfig(given));
-}
-
-export function usesDiscovery(given: config.AnyConfig): boolean {
-  return config.usesDiscovery(config.completeConfig(given));
 }

@@ -29,7 +29,7 @@ const read = (url) => withClient(url, (client) => client.get('key').string());
 /** Lets a server end with the process, except where docs/library.md asks for `stop()`. */
 const leave = (etcd) => (process.env.VITEST || process.versions.deno) && etcd.stop();
 
-module.exports = (test, { kvorum, embed, config, clock, logger }) => {
+module.exports = (test, { kvorum, embed, config, clock, logger, random, discovery }) => {
   const start = (flags, dataDir) => kvorum.startServer({ log: 'warn', flags, dataDir });
 
   test('data is kept', async () => {
@@ -90,6 +90,7 @@ module.exports = (test, { kvorum, embed, config, clock, logger }) => {
     const loaded = await config.loadConfig(['--ui', `--listen-ui-urls=${FREE.text}`], {});
     const own = { dataDir: newDirectory(), listenClientUrls: [FREE], listenPeerUrls: [FREE] };
     const tools = { clock: clock.systemClock, logger: logger.silentLogger, settle: async (same) => same };
+    Object.assign(tools, { random: random.systemRandom, resolver: discovery.systemResolver });
     const member = await embed.startServer({ ...loaded.config, ...own }, tools);
     assert.match(await (await fetch(`${member.clientUrls[0]}/metrics`)).text(), /^etcd_server_has_leader 1/m);
     assert.match(await (await fetch(member.pageUrls[0])).text(), /<script/);
