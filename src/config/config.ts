@@ -128,7 +128,7 @@ export interface Config {
   readonly maxLearners: number;
   /** Serve linearizable reads and watches even as a learner. */
   readonly learnerReads: boolean;
-  readonly autoReplace?: boolean;
+  readonly autoReplace: boolean;
   /** 0: the members are not numbered. */
   readonly clusterSize?: number;
   /** Empty: no witness. */
@@ -139,7 +139,7 @@ export interface Config {
   /** Size limit of the store (2 GiB by default); negative: no limit. */
   readonly quotaBackendBytes: number;
   /** Memory limit of the key index; absent or 0: by the machine's memory; negative: no limit. */
-  readonly quotaMemoryBytes?: number;
+  readonly quotaMemoryBytes: number;
   /** Limits of watches, leases, users, roles and waiting locks; absent ones have their defaults. */
   readonly clientLimits?: Partial<ClientLimits>;
   readonly backendCacheBytes: number;
@@ -151,9 +151,9 @@ export interface Config {
   readonly compactionSleepIntervalMs: number;
   readonly autoCompaction: AutoCompaction;
   /** The shortest time between two comparisons of the members' keys; absent: 5 minutes; 0: never. */
-  readonly stateCheckIntervalMs?: number;
+  readonly stateCheckIntervalMs: number;
   /** The time between two checks of all checksums of the store; absent: a day; 0: never. */
-  readonly scrubIntervalMs?: number;
+  readonly scrubIntervalMs: number;
   /** How often the leader compares the data of all members; 0: never. */
   readonly corruptCheckTimeMs: number;
   readonly compactHashCheckTimeMs: number;

@@ -56,7 +56,7 @@ function limits(config: Config): Record<string, unknown> {
     'snapshot-catchup-entries': config.snapshotCatchupEntries,
     'max-wals': config.maxWals,
     'quota-backend-bytes': config.quotaBackendBytes,
-    'quota-memory-bytes': config.quotaMemoryBytes ?? 0,
+    'quota-memory-bytes': config.quotaMemoryBytes,
     'backend-cache-bytes': config.backendCacheBytes,
     'max-request-bytes': config.maxRequestBytes,
     'max-txn-ops': config.maxTxnOps,

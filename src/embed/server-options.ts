@@ -17,10 +17,6 @@ import { CONFIG_OPTIONS, type ServerOptions } from '../server/index.js';
 
 const MEBIBYTE = 2 ** 20;
 
-/** The defaults of the flags, for a program whose configuration lacks these fields. */
-const DEFAULT_STATE_CHECK_MS = 5 * 60_000;
-const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
-
 /**
  * etcd and kvorum dial a lost member every 100 ms. If its machine was off, TCP repeats a pending
  * attempt after a second.
@@ -64,17 +60,17 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     listenForCallsMs: listenForCallsMs(config),
     mayLackPeerUrl: mayLackPeerUrl(config),
     hasRandomPeerPort: config.listenPeerUrls.every(hasRandomPort),
-    autoReplace: config.autoReplace === true || Boolean(config.clusterSize),
+    autoReplace: config.autoReplace || Boolean(config.clusterSize),
     forceNewClusterOnce: config.forceNewClusterOnce,
     newAddressesBackup: config.newAddressesBackup,
     tickMs: config.heartbeatIntervalMs,
     electionTicks: Math.floor(config.electionTimeoutMs / config.heartbeatIntervalMs),
     peerTimeoutMs: Math.max(config.raftReadTimeoutMs, config.raftWriteTimeoutMs),
-    quotaMemoryBytes: config.quotaMemoryBytes ?? 0,
+    quotaMemoryBytes: config.quotaMemoryBytes,
     bootstrapDefragThresholdBytes: config.bootstrapDefragThresholdMegabytes * MEBIBYTE,
     initialCorruptCheck: config.featureGates.InitialCorruptCheck,
-    stateCheckIntervalMs: config.stateCheckIntervalMs ?? DEFAULT_STATE_CHECK_MS,
-    scrubIntervalMs: config.scrubIntervalMs ?? DEFAULT_SCRUB_MS,
+    stateCheckIntervalMs: config.stateCheckIntervalMs,
+    scrubIntervalMs: config.scrubIntervalMs,
     backupUrl: config.backup.url,
     backupKeyFile: config.backup.encryptionKeyFile,
     compactHashCheckTimeMs: config.featureGates.CompactHashCheck
