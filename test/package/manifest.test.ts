@@ -28,7 +28,7 @@ test('a suite that does not exist is answered with those that do', needsPosix('s
   const script = join(repositoryRoot, 'scripts', 'suite.sh');
   const { exitCode, stderr } = await runCommand('sh', [script, 'kubadm']);
   assert.equal(exitCode, 2);
-  assert.match(stderr, /NAME is one of: chart image .* windows\n$/);
+  assert.match(stderr, /NAME is one of: chart image .* upgrade\n$/);
 });
 
 test('the package exports the paths that the manual shows, and its manifest', () => {
