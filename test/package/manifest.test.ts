@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
@@ -15,13 +15,6 @@ test('every dependency is bundled, for servers without network, in a list, for y
 
 test('no interrupted npm pack has left the script for git URLs hidden', () => {
   assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
-});
-
-test('each suite has a script of its name', () => {
-  const suites = readdirSync(join(repositoryRoot, 'test', 'suites'), { withFileTypes: true });
-  for (const { name } of suites.filter((entry) => entry.isDirectory())) {
-    assert.equal(manifest.scripts[`test:${name}`], `${manifest.scripts.suite} ${name}`);
-  }
 });
 
 test('a suite that does not exist is answered with those that do', needsPosix('sh'), async () => {

@@ -2,12 +2,12 @@
  * The chart as real pods. This builds the images and starts a node, in which `run.ts` runs the
  * scenarios. docs/testing.md lists what it needs.
  *
- *   npm run test:chart
- *   npm run test:chart -- --only sizes,losses   of upgrade, sizes, losses, snapshot, move, aliases; or none
- *   npm run test:chart -- --dns-cache 0         in seconds, instead of 30
- *   npm run test:chart -- --keep                keeps the node and failed releases until Ctrl-C
+ *   npm run suite chart
+ *   npm run suite chart -- --only sizes,losses   of upgrade, sizes, losses, snapshot, move, aliases; or none
+ *   npm run suite chart -- --dns-cache 0         in seconds, instead of 30
+ *   npm run suite chart -- --keep                keeps the node and failed releases until Ctrl-C
  *
- * `--base` and `--same-image` are those of test:kubeadm.
+ * `--base` and `--same-image` are those of the suite kubeadm.
  */
 import '../../support/clear-variables.js';
 import { spawn } from 'node:child_process';

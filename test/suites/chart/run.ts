@@ -6,7 +6,8 @@ import { DNS_CACHE_FILE, EARLIER_CHART, readOptions } from './options.js';
 import { aliases, losses, move, sizes, snapshot, upgrade } from './scenarios.js';
 
 // Anywhere else, helm and kubectl might lead to somebody's cluster.
-if (!existsSync(EARLIER_CHART)) throw new Error('this runs only in the node of npm run test:chart');
+if (!existsSync(EARLIER_CHART))
+  throw new Error('this runs only in the node of npm run suite chart');
 
 const scenarios = { upgrade, sizes, losses, snapshot, move, aliases };
 const { only, dnsCacheSeconds, keep } = readOptions();

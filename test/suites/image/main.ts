@@ -2,8 +2,8 @@
  * The image, proved on a machine without Docker: the steps of the Dockerfile are carried out in root
  * directories made by debootstrap, then the result runs as kubeadm's static pod, without any privilege.
  *
- *   npm run test:image                        needs root, and Debian's debootstrap
- *   npm run test:image -- --base <directory>     keeps the base systems there for the next time
+ *   npm run suite image                        needs root, and Debian's debootstrap
+ *   npm run suite image -- --base <directory>     keeps the base systems there for the next time
  */
 import '../../support/clear-variables.js';
 import assert from 'node:assert/strict';

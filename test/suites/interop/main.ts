@@ -2,7 +2,7 @@
  * The proof of the wire: members of this project and of a real etcd in one cluster. Not part of the
  * test suite, for it needs etcd's program and some minutes:
  *
- *     npm run test:interop -- --etcd <path of etcd> [--only <words>] [--seed <number>]
+ *     npm run suite interop -- --etcd <path of etcd> [--only <words>] [--seed <number>]
  *
  * `KVORUM_INTEROP_ETCD` names the program too. Prints a line for each step; the exit code is 1 when one
  * has failed.

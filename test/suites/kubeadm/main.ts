@@ -2,9 +2,9 @@
  * The image from the Dockerfile under a real kubeadm, kubelet and containerd, with the commands of
  * docs/kubernetes.md and docs/emergencies.md. docs/testing.md lists what it needs.
  *
- *   npm run test:kubeadm
- *   npm run test:kubeadm -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
- *   npm run test:kubeadm -- --same-image      uses kvorum's image of the last run
+ *   npm run suite kubeadm
+ *   npm run suite kubeadm -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
+ *   npm run suite kubeadm -- --same-image      uses kvorum's image of the last run
  */
 import '../../support/clear-variables.js';
 import assert from 'node:assert/strict';

@@ -4,7 +4,7 @@
  * refuses that; and with a password this Patroni does not get past etcd 3.7's list of members, which wants a token.)
  * Not part of `npm test`: it takes two minutes.
  *
- *   npm run test:patroni        needs Debian's packages patroni, postgresql, python3-idna and openssl
+ *   npm run suite patroni        needs Debian's packages patroni, postgresql, python3-idna and openssl
  */
 import '../../support/clear-variables.js';
 import assert from 'node:assert/strict';

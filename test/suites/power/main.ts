@@ -1,8 +1,8 @@
 /**
  * Power failures on real file systems. docs/testing.md lists what it needs, and run.sh starts it.
  *
- *   npm run test:power
- *   npm run test:power -- --file-system xfs --members 3 --only etcd --rounds 5 --seed 7
+ *   npm run suite power
+ *   npm run suite power -- --file-system xfs --members 3 --only etcd --rounds 5 --seed 7
  *
  * Each member has a disk with a volatile write cache (cached-disk.c). A failure takes what the kernel holds, and a
  * random part of that cache. The run fails if a phase of phases.ts is never hit, if no cached sector is lost, or if a

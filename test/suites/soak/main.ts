@@ -1,9 +1,9 @@
 /**
  * A long life of one member or three, in small containers and on small volumes. test/suites/README.md describes it, and run.sh starts it.
  *
- *   npm run test:soak
- *   npm run test:soak -- --minutes 5 --seed 7 --live-mib 512 --only massDeletion --bin DIR --begin-with DIR
- *   npm run test:soak -- --cluster --minutes 5 --seed 7 --live-mib 512 --bin DIR
+ *   npm run suite soak
+ *   npm run suite soak -- --minutes 5 --seed 7 --live-mib 512 --only massDeletion --bin DIR --begin-with DIR
+ *   npm run suite soak -- --cluster --minutes 5 --seed 7 --live-mib 512 --bin DIR
  *
  * `--bin` has the programs under test, and `--begin-with` those of an earlier version, which write the first data.
  * `--only` takes a shape from shapes.ts. A seed repeats the order of the shapes, but not the timing.

@@ -3,8 +3,8 @@
  * docs/emergencies-systemd.md.
  * docs/testing.md lists what it needs.
  *
- *   npm run test:systemd
- *   npm run test:systemd -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
+ *   npm run suite systemd
+ *   npm run suite systemd -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
  */
 import '../../support/clear-variables.js';
 import assert from 'node:assert/strict';

@@ -2,10 +2,10 @@
  * Rolling upgrades of three members, from 0.6.0 and etcd, under writers that check every acknowledged
  * write. It builds the commits from git history, which CI does not have. docs/testing.md lists what it needs.
  *
- *   npm run test:upgrade
- *   npm run test:upgrade -- --from <origin>         only from 9d2e589a or etcd; may be repeated
- *   npm run test:upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
- *   npm run test:upgrade -- --only <words>          runs the scenarios whose names contain them
+ *   npm run suite upgrade
+ *   npm run suite upgrade -- --from <origin>         only from 9d2e589a or etcd; may be repeated
+ *   npm run suite upgrade -- --earlier <directory>   takes the programs of the one commit in --from from there
+ *   npm run suite upgrade -- --only <words>          runs the scenarios whose names contain them
  */
 import '../../support/clear-variables.js';
 import { test } from 'node:test';
