@@ -13,7 +13,7 @@ const LEFT_OUT = /^dist\/src\/.*\.map$/;
 
 function manifestOf({ commit, source }) {
   const manifest = JSON.parse(read('package.json'));
-  // npm warns of it as of an install script: see hide-prepare.mjs.
+  // Only a git URL needs it. npm never runs it for a package, but warns of it as of an install script.
   delete manifest.scripts.prepare;
   // The registry accepts provenance only from the repository that the package names.
   if (source) manifest.repository = { type: 'git', url: `git+${source}.git` };

@@ -13,10 +13,6 @@ test('every dependency is bundled, for servers without network, in a list, for y
   assert.deepEqual(manifest.bundleDependencies, Object.keys(manifest.dependencies));
 });
 
-test('no interrupted npm pack has left the script for git URLs hidden', () => {
-  assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
-});
-
 test('a suite that does not exist is answered with those that do', needsPosix('sh'), async () => {
   const script = join(repositoryRoot, 'scripts', 'suite.sh');
   const { exitCode, stderr } = await runCommand('sh', [script, 'kubadm']);
