@@ -1,18 +1,15 @@
 export {
   formatInitialCluster,
-  type InitialCluster,
   parseInitialCluster,
   usesDiscovery,
   verifyBootstrap,
 } from './bootstrap.js';
 export type {
   AuthTokenConfig,
-  AutoCompaction,
   Config,
   DiscoveryConfig,
   LoggingConfig,
   TlsConfig,
-  TracingConfig,
 } from './config.js';
 export type { Environment } from './environment.js';
 export {
@@ -23,7 +20,7 @@ export {
   type StartReport,
   startFailed,
 } from './errors.js';
-export { describeFeatures, type FeatureGate } from './feature-gates.js';
+export { describeFeatures } from './feature-gates.js';
 export type { FlagSettings, SizeFlagName } from './flag-settings.js';
 export { FLAG_NAMES } from './flags.js';
 export {
@@ -37,7 +34,6 @@ export { LEGACY_NAMES } from './legacy-flags.js';
 export {
   defaultConfig,
   type LaunchRequest,
-  type LoadDependencies,
   loadConfig,
   systemDependencies,
 } from './load.js';
