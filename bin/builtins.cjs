@@ -7,7 +7,7 @@
 const { isBuiltin } = require('node:module');
 
 /** Like `import`, `getBuiltinModule` ignores modules that a test has replaced for `require`. */
-const load = (name) => process.getBuiltinModule?.(name) ?? require(name);
+const load = (name) => process.getBuiltinModule(name) ?? require(name);
 
 const named = (names) => names.split(' ').map((name) => `node:${name}`);
 
@@ -60,17 +60,8 @@ function useImport(name, namespace) {
   else namespaces.set(load(name), namespace);
 }
 
-/** Uses no timer, since those may be fake. */
-function nextTurn() {
-  const { port1, port2 } = new (requireUnmocked('node:worker_threads').MessageChannel)();
-  port2.postMessage(0);
-  return new Promise((resolve) => port1.once('message', resolve)).finally(() => port1.close());
-}
-
 async function importAll(names) {
   if (names.every(isImported)) return;
-  // Node.js 20 cannot `require` an ES module that needs a pending import, so the caller's code must have run.
-  await nextTurn();
   await Promise.all(names.map(async (name) => useImport(name, await import(name))));
 }
 

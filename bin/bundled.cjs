@@ -5,7 +5,7 @@
  */
 
 // The library loads this file inside a test, which may have replaced whole modules for `require`.
-const builtin = process.getBuiltinModule ?? require;
+const builtin = process.getBuiltinModule;
 const { readFileSync, statSync, writeFileSync } = builtin('node:fs');
 const { join } = builtin('node:path');
 const { Script } = builtin('node:vm');

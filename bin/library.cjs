@@ -22,7 +22,7 @@ function createLoader() {
     /** The exports of a module that scripts/bundle-library.mjs lists. They are a copy, on which a test may spy. */
     fromBundle(name) {
       const { compile, evaluate } = require('./bundled.cjs');
-      // On Node.js 20, cached code keeps the build's path, which a coverage report would count as the user's code.
+      // Cached code fits only the Node.js that made it, and Bun, Deno and Electron report a version that they are not.
       library ??= evaluate(compile('kvorum', { useCache: false }), load).library;
       return { ...library[name]() };
     },
@@ -31,7 +31,7 @@ function createLoader() {
 
 function leaveSandbox() {
   // Jest replaces `createRequire`, but not `_load`. The `vm` pools of vitest replace the whole module.
-  const nodeModule = main.process.getBuiltinModule?.('node:module') ?? require('node:module');
+  const nodeModule = main.process.getBuiltinModule('node:module');
   const loader = nodeModule._load(__filename);
   loader.builtins.copyAll();
   return loader;

@@ -16,16 +16,6 @@ export const removableName = (name: string): string =>
 const REMOVER = `process.stdin.resume().on('close', () =>
   require('node:fs').rmSync(process.argv[1], ${JSON.stringify(REMOVAL)}))`;
 
-/** The retries of Node.js 20 do not list the directory again, and so miss the new files of a running thread. */
-function removeNow(directory: string, retries: number = REMOVAL.maxRetries): void {
-  try {
-    rmSync(directory, REMOVAL);
-  } catch (error) {
-    if (retries === 0 || (error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
-    removeNow(directory, retries - 1);
-  }
-}
-
 /**
  * Removes a directory when the process is about to end, and cannot wait for a store in it to close. Windows does not
  * delete what LevelDB has open, so there another process does it right after this one. The store's path
@@ -33,7 +23,7 @@ function removeNow(directory: string, retries: number = REMOVAL.maxRetries): voi
  */
 export function removeAtExit(directory: string, platform = process.platform): void {
   if (platform !== 'win32') {
-    removeNow(directory);
+    rmSync(directory, REMOVAL);
     return;
   }
   spawn(process.execPath, ['-e', REMOVER, resolve(directory)], {

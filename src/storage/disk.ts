@@ -4,7 +4,6 @@
  * callbacks because they are frequent; all other methods return promises.
  */
 
-import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import {
   link,
@@ -12,7 +11,6 @@ import {
   open,
   readdir,
   readFile,
-  realpath,
   rename,
   rm,
   stat,
@@ -284,20 +282,10 @@ export function syncFile({ fd }: { readonly fd: number }): Promise<void> {
   return promised((done) => fs.fsync(fd, done));
 }
 
-const STAT_TIMEOUT_MS = 5000;
-
 export const systemSpaceSource: SpaceSource = {
   statfs: (path) => statfs(path),
   deviceOf: async (path) => deviceNumbersOf((await stat(path, { bigint: true })).dev).join(':'),
   readOwn: (name) => readFile(`/proc/self/${name}`, 'utf8'),
-  async askFrsize(path) {
-    // A library may run with any PATH.
-    const options = { env: { ...process.env, PATH: '/usr/bin:/bin' }, timeout: STAT_TIMEOUT_MS };
-    // The path may lead through this process's descriptors (`held-disk.ts`), which another process does not have.
-    const args = ['-f', '-c', '%S', '--', await realpath(path)];
-    const { stdout } = await promisify(execFile)('stat', args, options);
-    return Number(stdout);
-  },
 };
 
 function spaceOn(

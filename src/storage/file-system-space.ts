@@ -27,8 +27,6 @@ export interface SpaceSource {
   deviceOf(path: string): Promise<string>;
   /** A file in `/proc/self`. */
   readOwn(name: string): Promise<string>;
-  /** Gets `frsize` without the help of Node.js. */
-  askFrsize(path: string): Promise<number>;
 }
 
 /**
@@ -36,15 +34,11 @@ export interface SpaceSource {
  * through. With 5 s, an idle member needs a tenth more CPU time.
  */
 export const MOUNTS_VALID_MS = 60_000;
-/** Up to this size, `bsize` is taken for the unit. Local file systems report the same for both. */
-const USUAL_BLOCK_BYTES = 4096;
 
 export class SpaceMeter {
   readonly #isLinux: boolean;
   readonly #source: SpaceSource;
   readonly #clock: Pick<Clock, 'nowMs'>;
-  /** By device and `bsize`: one entry for each file system that this process writes to. */
-  readonly #units = new Map<string, Promise<number>>();
   #ownReserves: Promise<ReadonlySet<string>> = Promise.resolve(new Set());
   #mountsReadMs = -Infinity;
   /** By the path and its file system's size, since the mounts were read. A path through a descriptor can be reused. */
@@ -65,26 +59,14 @@ export class SpaceMeter {
     // ramfs, a tmpfs without a limit and some FUSE file systems report no blocks at all. They are not full.
     if (blocks === 0 && bavail === 0)
       return { freeBytes: Infinity, reservedBytes: 0, sizeBytes: 0 };
-    const unitBytes = await this.#unitBytes(path, counts);
+    // Blocks are counted in `frsize`. `bsize` is the best size for a write, which on virtiofs is 256 times as much.
+    const unitBytes = counts.frsize || counts.bsize;
     const usable = (await this.#ownsReserve(path, counts)) ? bfree - EXT4_KEPT_BLOCKS : bavail;
     return {
       freeBytes: usable * unitBytes,
       reservedBytes: Math.max(0, bfree - usable) * unitBytes,
       sizeBytes: blocks * unitBytes,
     };
-  }
-
-  /**
-   * Linux counts blocks in `frsize`. `bsize` is the best size for a write, which on virtiofs is 256 times as much. A
-   * large `bsize` can also be the unit, as on ZFS and NFS, so it cannot be guessed.
-   */
-  async #unitBytes(path: string, { frsize, bsize }: BlockCounts): Promise<number> {
-    if (frsize !== undefined || !this.#isLinux || bsize <= USUAL_BLOCK_BYTES)
-      return frsize || bsize;
-    const key = `${await this.#source.deviceOf(path)} ${bsize}`;
-    const unit = this.#units.get(key) ?? this.#source.askFrsize(path).catch(() => 0);
-    this.#units.set(key, unit);
-    return (await unit) || bsize;
   }
 
   /** On other file systems, the blocks beyond `bavail` may be for metadata, or for the root of another machine. */

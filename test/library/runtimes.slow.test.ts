@@ -173,10 +173,8 @@ test('a directory that cannot be removed at the exit is reported, and the others
     const { rmSync } = fs;
     let calls = 0;
     fs.rmSync = (...args) => {
-      // The second directory gets a new file meanwhile.
-      if (++calls === 2) throw Object.assign(new Error(), { code: 'ENOTEMPTY' });
       rmSync(...args);
-      if (calls === 1) throw new Error('planted');
+      if (++calls === 1) throw new Error('planted');
     };
     const { makeTemporaryDirectory } = await import(${JSON.stringify(import.meta.resolve('../../src/library/temporary-directory.js'))});
     for (let count = 0; count < 3; count++) makeTemporaryDirectory();

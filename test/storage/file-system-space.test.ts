@@ -29,7 +29,6 @@ function subject(counts: BlockCounts, changes: Partial<typeof HOST> = {}) {
   const source: SpaceSource = {
     statfs: async () => counts,
     deviceOf: async () => '8:1',
-    askFrsize: async () => assert.fail('there is no stat'),
     async readOwn(name) {
       const ids = `\t7\t7\t7\t${host.user}`;
       if (name === 'status')
@@ -121,13 +120,6 @@ test('blocks are counted in frsize', async () => {
     reservedBytes: 0,
     sizeBytes: 100 * MIB,
   });
-});
-
-test('if Node.js hides frsize, the system is asked once, and without an answer bsize counts', async (context) => {
-  const { source, freeMib } = subject(VIRTIOFS);
-  const ask = context.mock.method(source, 'askFrsize', async () => 4096);
-  assert.deepEqual([await freeMib(), await freeMib(), ask.mock.callCount()], [10, 10, 1]);
-  assert.equal(await subject(VIRTIOFS).freeMib(), 2560);
 });
 
 test('a file system that reports no size is not taken for a full one', async () => {

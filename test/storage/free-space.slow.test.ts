@@ -1,7 +1,7 @@
 /** The free space that a process is told, against what it can write on real file systems. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmodSync, closeSync, mkdirSync, openSync, statfsSync } from 'node:fs';
+import { chmodSync, mkdirSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemSpaceSource } from '../../src/storage/disk.js';
@@ -83,10 +83,7 @@ for (const [who, wrapper, options, freeMib] of CASES) {
   });
 }
 
-test('the system tells frsize, also of a directory that is held open', async (context) => {
-  const { bsize } = await systemSpaceSource.statfs('/proc');
-  assert.equal(await systemSpaceSource.askFrsize('/proc'), bsize);
-  const descriptor = openSync('/proc', 'r');
-  context.after(() => closeSync(descriptor));
-  assert.equal(await systemSpaceSource.askFrsize(`/proc/self/fd/${descriptor}/.`), bsize);
+test('the system tells frsize', async () => {
+  const frsize = execFileSync('stat', ['-f', '-c', '%S', '/proc'], { encoding: 'utf8' });
+  assert.equal((await systemSpaceSource.statfs('/proc')).frsize, Number(frsize));
 });
