@@ -25,25 +25,24 @@ export function grpcClient(target: string, dial?: Dialer, given: ClientOptions =
   const inner = dial === undefined ? credentials.createInsecure() : new DialerCredentials(dial);
   const options = { ...given, 'grpc.enable_http_proxy': 0 };
   const address = target.replace(/^dns:(?!\d+$)\/*/, '');
-  const dialers = dialersFor(address);
-  if (dialers.length === 0) return new Client(target, inner, options);
-  const own = new OwnSocketCredentials(dialers, inner);
+  const dialer = proxyDialerFor(address);
+  if (dialer === undefined) return new Client(target, inner, options);
+  const own = new OwnSocketCredentials(dialer, inner);
   return new Client(`unix:${own.path}`, own, { ...options, 'grpc.default_authority': address });
 }
 
-/** One for each proxy. If the two cases of the variable differ, etcd takes the upper one, and 0.2.0 the lower. */
-function dialersFor(address: string): DirectFirstDialer[] {
-  if (address.startsWith('unix:') || !URL.canParse(`https://${address}`)) return [];
+/** Undefined if the environment names no proxy for this address. */
+function proxyDialerFor(address: string): DirectFirstDialer | undefined {
+  if (address.startsWith('unix:') || !URL.canParse(`https://${address}`)) return undefined;
   const { hostname, port } = new URL(`https://${address}`);
   const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) };
   const { env } = process;
   const NO_PROXY = env.no_grpc_proxy || [env.NO_PROXY, env.no_proxy].join();
-  const urls = new Set(env.grpc_proxy ? [env.grpc_proxy] : [env.HTTPS_PROXY, env.https_proxy]);
+  const HTTPS_PROXY = env.grpc_proxy || env.HTTPS_PROXY || env.https_proxy;
+  const proxy = tunnelProxyFor('https', target, { HTTPS_PROXY, NO_PROXY });
+  if (proxy === undefined) return undefined;
   const dependencies = { clock: backgroundClock, resolve: resolveAll };
-  return [...urls]
-    .flatMap((HTTPS_PROXY) => tunnelProxyFor('https', target, { HTTPS_PROXY, NO_PROXY }) ?? [])
-    .map((proxy) => ({ target, proxy, proxyTimeoutMs: DIAL_TIMEOUT_MS }))
-    .map((options) => new DirectFirstDialer(options, dependencies));
+  return new DirectFirstDialer({ target, proxy, proxyTimeoutMs: DIAL_TIMEOUT_MS }, dependencies);
 }
 
 /** Linux has sockets without a file. On Windows, Node.js listens only on named pipes. */
@@ -58,14 +57,13 @@ const SOCKET_PREFIXES: Partial<Record<NodeJS.Platform, string>> = {
  */
 class OwnSocketCredentials extends ChannelCredentials {
   readonly path = `${SOCKET_PREFIXES[process.platform] ?? '/tmp/'}kvorum-${randomUUID()}`;
-  readonly #dialers: readonly DirectFirstDialer[];
+  readonly #dialer: DirectFirstDialer;
   readonly #inner: ChannelCredentials;
   readonly #listener = createServer((socket) => socket.destroy()).on('error', () => {});
-  #attempts = 0;
 
-  constructor(dialers: readonly DirectFirstDialer[], inner: ChannelCredentials) {
+  constructor(dialer: DirectFirstDialer, inner: ChannelCredentials) {
     super();
-    this.#dialers = dialers;
+    this.#dialer = dialer;
     this.#inner = inner;
   }
 
@@ -91,8 +89,11 @@ class OwnSocketCredentials extends ChannelCredentials {
     const connect = async (placeholder: Socket) => {
       placeholder.destroy();
       this.#listener.close();
-      const dialer = this.#dialers[this.#attempts++ % this.#dialers.length] as DirectFirstDialer;
-      const socket = await within(DIAL_TIMEOUT_MS, (signal) => dialer.dial(signal), destroyed);
+      const socket = await within(
+        DIAL_TIMEOUT_MS,
+        (signal) => this.#dialer.dial(signal),
+        destroyed,
+      );
       const hasBytes = watchForBytes(socket);
       closeIfSilent = () => {
         if (!hasBytes()) socket.destroy(new Error('i/o timeout'));

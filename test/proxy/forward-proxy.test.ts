@@ -43,13 +43,13 @@ test('grpc-proxy begins each connection with the direct way', SOON, async (t) =>
   assert.equal(sockets.length, 1);
 });
 
-test('grpc-proxy tries both cases of the variable if they differ', SOON, async (t) => {
-  const upper = await forwardProxy(t, (socket) => socket.end('HTTP/1.1 403 No\r\n\r\n'));
-  const lower = await forwardProxy(t, carryTo(await listen(t, createServer())));
+test('grpc-proxy takes the upper case of the variable if the two differ', SOON, async (t) => {
+  const upper = await forwardProxy(t, carryTo(await listen(t, createServer())));
+  const lower = await forwardProxy(t, (socket) => socket.end('HTTP/1.1 403 No\r\n\r\n'));
   setProxyVariables(t, { HTTPS_PROXY: upper.address, https_proxy: lower.address });
   const [port = 0] = await freePorts(1);
   (await connected(port)).close();
-  assert.deepEqual([upper.sockets.length, lower.sockets.length], [1, 1]);
+  assert.deepEqual([upper.sockets.length, lower.sockets.length], [1, 0]);
 });
 
 test('grpc-proxy gives up a silent proxy when the member answers directly', SOON, async (t) => {
