@@ -172,8 +172,6 @@ export async function resumeLog(
     'last-term': storage.term(storage.lastIndex()),
     'last-index': storage.lastIndex(),
     'force-token': forceToken,
-    // Scripts read the token under this name.
-    occasion: forceToken,
   });
 }
 

@@ -153,7 +153,7 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
       await waitUntil('the wait', () => /only when all answer/.test(first.output), WAIT_MS);
       third.output = '';
       third.start();
-      const occasion = () => /"occasion":"([^"]+)"/.exec(third.output)?.[1];
+      const occasion = () => /"force-token":"([^"]+)"/.exec(third.output)?.[1];
       await waitUntil('the occasion', () => occasion() !== undefined, WAIT_MS);
       const order = `--force-new-cluster-once=${occasion()}`;
       await third.kill();

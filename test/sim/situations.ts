@@ -114,7 +114,7 @@ export class Situations {
       machine.logEnd = {
         term: Number(fields?.['last-term']),
         index: Number(fields?.['last-index']),
-        occasion: String(fields?.occasion),
+        occasion: String(fields?.['force-token']),
       };
     } else if (message === 'log starts to restore snapshot') {
       const revision = machine.server?.store.compactedRevision ?? 0;

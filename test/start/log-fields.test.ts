@@ -4,7 +4,7 @@ import type { LogFields } from '../../src/base/logger.js';
 import { SimCluster } from './sim-cluster.js';
 import { start } from './steps.js';
 
-test('the log has plain words beside the names that scripts read', async () => {
+test('the log explains the start plan, and names the force token', async () => {
   const cluster = new SimCluster({ names: ['a'] });
   const lines = new Map<string, LogFields | undefined>();
   cluster.onLine = (_, message, fields) => lines.set(message, fields);
@@ -13,7 +13,6 @@ test('the log has plain words beside the names that scripts read', async () => {
   assert.deepEqual([plan, action], ['found', 'it creates a new cluster']);
   cluster.a.kill();
   await start(cluster, cluster.a);
-  const { occasion, 'force-token': token } = lines.get('restarting local member') ?? {};
+  const { 'force-token': token } = lines.get('restarting local member') ?? {};
   assert.match(String(token), /^a@\d+\.\d+/);
-  assert.equal(occasion, token);
 });

@@ -190,7 +190,7 @@ export class SimCluster {
   #loggerOf(machine: SimMachine): Logger {
     const info = (message: string, fields?: LogFields): void => {
       if (message === 'start plan') this.plans.push(`${machine.name}: ${fields?.plan}`);
-      if (fields?.occasion !== undefined) this.occasion = `${fields.occasion}`;
+      if (fields?.['force-token'] !== undefined) this.occasion = `${fields['force-token']}`;
       this.onLine(machine, message, fields);
     };
     const warn = (message: string, fields?: LogFields): void => {

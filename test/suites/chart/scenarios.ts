@@ -170,7 +170,7 @@ async function continueWithSurvivor(namespace: Namespace, pod: string): Promise<
     const { stdout } = await namespace.attempt(
       `kubectl logs ${pod} | grep 'restarting local member'`,
     );
-    return /"occasion":"([^"]+)"/.exec(stdout)?.[1];
+    return /"force-token":"([^"]+)"/.exec(stdout)?.[1];
   });
   await namespace.run(`${UPGRADE} --set 'extraArgs={--force-new-cluster-once=${occasion}}'
     kubectl delete pod ${pod}`);
