@@ -72,18 +72,13 @@ test('a registry may have a port, and a tag a digest', async (t) => {
   assert.ok(stdout.includes(`image: "${image.repository}:${image.tag}"`));
 });
 
-test('the values of chart 0.1 alone, as after --reuse-values, give the same objects', async (t) => {
+test('values that lack the newer defaults, as after --reuse-values, give the same objects', async (t) => {
   const chart = temporaryDirectory(t);
   cpSync(CHART, chart, { recursive: true });
-  cpSync(join(repositoryRoot, 'test/helm/values-0.1.yaml'), join(chart, 'values.yaml'));
+  cpSync(join(repositoryRoot, 'test/helm/reused-values.yaml'), join(chart, 'values.yaml'));
   const values = { auth: { rootPasswordSecretName: 'root', jwtSecretName: 'jwt' } };
   for (const given of [{}, values])
     assert.deepEqual((await render(t, given, chart)).objects, (await render(t, given)).objects);
-});
-
-test('the image of kvorum 0.1 gets no hook', async (t) => {
-  const { kinds } = await render(t, { image: { ...IMAGE.image, tag: '0.1.0' } });
-  assert.equal(kinds.includes('Job'), false);
 });
 
 test('common labels, annotations and ports are everywhere', async (t) => {
@@ -231,7 +226,7 @@ test('templates of other programs stay as they are', async (t) => {
   assert.deepEqual(metadata.annotations, { ...foreign, quoted: '{{ .Release.Name }}' });
 });
 
-test('values without an effect that chart 0.1 has accepted get a warning', async (t) => {
+test('harmless values without an effect get a warning', async (t) => {
   const notes = async (values: object) =>
     (await helm(t, ['install', 'db', CHART, '--dry-run=client'], { ...IMAGE, ...values })).stdout;
   assert.doesNotMatch(await notes({}), /WARNING/);
@@ -266,10 +261,6 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ image: { repository: 'https://registry.example.com/kvorum' } }, /without a scheme/],
   [{ tls: { secretName: '{{ .Values.global.none }}' } }, /tls.secretName: its template gives ""/],
   [{ members: 2 }, /members.* 1, 3/],
-  [
-    { initialMembers: 1, image: { ...IMAGE.image, tag: '0.1.0' } },
-    /cannot be changed with the image/,
-  ],
   [{ extraArgs: ['--cluster-size=5'] }, /the chart sets --cluster-size itself/],
   [{ ports: { client: 2380 } }, /must differ/],
   [{ auth: { jwtTtl: '1h' } }, /no effect without auth.jwtSecretName/],
@@ -284,10 +275,6 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [
     { restore: { enabled: true, url: 'file:///restore/a', claimName: 'data-db-kvorum-0' } },
     /own claim/,
-  ],
-  [
-    { image: { ...IMAGE.image, tag: '0.1.0' }, auth: { rootPasswordSecretName: 'a' } },
-    /needs a newer image/,
   ],
   [
     { restore: { enabled: true, url: 'file:///restore/etcd.db', claimName: 'a', cluster: 'ab' } },

@@ -76,7 +76,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Values that chart 0.1 has accepted get a warning in NOTES.txt instead. */}}
+{{/* Other values without an effect only get a warning, in NOTES.txt. */}}
 {{- define "kvorum.checkEffects" -}}
 {{- with .Values.auth -}}
 {{- if and (not .rootPasswordSecretName) (ne .rootPasswordSecretKey "password") -}}
@@ -85,9 +85,6 @@
 {{- if and (not .jwtSecretName) (or (ne .jwtSecretKey "jwt.key") (ne .jwtSignMethod "RS256") (ne .jwtTtl "10m")) -}}
 {{- fail "the values for JWT have no effect without auth.jwtSecretName" -}}
 {{- end -}}
-{{- end -}}
-{{- if and .Values.auth.rootPasswordSecretName (not (include "kvorum.imageResizes" .)) -}}
-{{- fail "auth.rootPasswordSecretName needs a newer image" -}}
 {{- end -}}
 {{- with .Values.restore -}}
 {{- if and .claimName (hasSuffix ".db" .url) (or .at .cluster) -}}
@@ -193,15 +190,12 @@ is found here; then the API server refuses a change, because a claim template is
 {{- define "kvorum.checkInstalled" -}}
 {{- $wanted := include "kvorum.dataLabels" . | fromYaml -}}
 {{- $members := toString .Values.members -}}
-{{- if and (ne $members (get $wanted "kvorum/members")) (not (include "kvorum.imageResizes" .)) -}}
-{{- fail (printf "members cannot be changed with the image %s" .Values.image.tag) -}}
-{{- end -}}
 {{- with include "kvorum.installed" . | fromYaml -}}
 {{- $anew := "restore a backup into a new release, or delete this one and its volume claims" -}}
 {{- if ne (get . "kvorum/members") (get $wanted "kvorum/members") -}}
 {{- fail (printf "initialMembers must be %s, as at the installation" (get . "kvorum/members")) -}}
 {{- end -}}
-{{- if and (ne .size $members) (not .canResize) -}}
+{{- if and (ne .size $members) (not .hasSet) -}}
 {{- fail (printf "members cannot be changed from %s to %s yet: run this chart with members=%s first" .size $members .size) -}}
 {{- end -}}
 {{- if ne (get . "kvorum/peer-tls" | default "false") (get $wanted "kvorum/peer-tls") -}}

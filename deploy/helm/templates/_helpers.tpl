@@ -44,13 +44,6 @@ kvorum/cluster: {{ include "kvorum.name" . | quote }}
 {{- end }}
 {{- end -}}
 
-{{/* The same, unless that would leave out pods of chart 0.1. The first pod is updated last. */}}
-{{- define "kvorum.podSelector" -}}
-{{- $first := lookup "v1" "Pod" .Release.Namespace (printf "%s-0" (include "kvorum.name" .)) -}}
-{{- $isOld := and $first (not (dig "metadata" "labels" "kvorum/cluster" "" $first)) -}}
-{{ include (ternary "kvorum.ownSelector" "kvorum.selector" (not $isOld)) . }}
-{{- end -}}
-
 {{- define "kvorum.labels" -}}
 {{ include "kvorum.ownSelector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
@@ -93,8 +86,7 @@ size. Empty if there is nothing, or no access.
 {{- end -}}
 {{- with get $found "kvorum/members" -}}
 {{- $map := lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-size" $name) -}}
-{{- $canResize := hasKey (dig "metadata" "labels" dict $set) "kvorum/members" -}}
-{{ merge $found (dict "size" (dig "data" "members" . $map) "canResize" $canResize) | toJson }}
+{{ merge $found (dict "size" (dig "data" "members" . $map)) | toJson }}
 {{- end -}}
 {{- end -}}
 
@@ -163,9 +155,4 @@ securityContext:
 
 {{- define "kvorum.restoreUrl" -}}
 {{ if .Values.restore.enabled }}{{ .Values.restore.url | default .Values.backup.url }}{{ end }}
-{{- end -}}
-
-{{/* Values may still pin the image of kvorum 0.1. */}}
-{{- define "kvorum.imageResizes" -}}
-{{ if not (regexMatch "^v?0\\.1($|[.@-])" .Values.image.tag) }}true{{ end }}
 {{- end -}}

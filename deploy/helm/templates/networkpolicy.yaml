@@ -6,7 +6,7 @@ kind: NetworkPolicy
 spec:
   podSelector:
     matchLabels:
-      {{- include "kvorum.podSelector" . | nindent 6 }}
+      {{- include "kvorum.ownSelector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
     - ports:

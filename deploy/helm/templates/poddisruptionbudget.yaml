@@ -8,5 +8,5 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "kvorum.podSelector" . | nindent 6 }}
+      {{- include "kvorum.ownSelector" . | nindent 6 }}
 {{- end }}

@@ -6,7 +6,7 @@ kind: Service
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "kvorum.podSelector" . | nindent 4 }}
+    {{- include "kvorum.ownSelector" . | nindent 4 }}
   ports:
     - name: client
       port: {{ .Values.ports.client }}
@@ -21,7 +21,7 @@ spec:
   # Members must find each other to become ready.
   publishNotReadyAddresses: true
   selector:
-    {{- include "kvorum.podSelector" . | nindent 4 }}
+    {{- include "kvorum.ownSelector" . | nindent 4 }}
   ports:
     - name: client
       port: {{ .Values.ports.client }}

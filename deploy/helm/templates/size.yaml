@@ -9,11 +9,10 @@ data:
   members: {{ .Values.members | quote }}
   initialMembers: {{ include "kvorum.initialMembers" . | quote }}
   pods: {{ include "kvorum.podChecksum" . | quote }}
-{{- if include "kvorum.imageResizes" . }}
 {{- /* With the same size, the hook lets members return whom a failed upgrade has removed. */}}
 {{- $installed := include "kvorum.installed" . | fromYaml }}
 {{- $members := int .Values.members }}
-{{- $isSettled := and (eq (int $installed.size) $members) (or (not $installed.canResize) (eq (int $installed.ready) $members)) }}
+{{- $isSettled := and (eq (int $installed.size) $members) (or (not $installed.hasSet) (eq (int $installed.ready) $members)) }}
 {{- $hook := dict
   "helm.sh/hook" (ternary "pre-rollback" "pre-upgrade,pre-rollback" $isSettled)
   "helm.sh/hook-weight" "1000"
@@ -91,4 +90,3 @@ spec:
             defaultMode: 288
             optional: true
       {{- end }}
-{{- end }}

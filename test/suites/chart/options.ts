@@ -5,7 +5,7 @@ const SCENARIOS = ['upgrade', 'sizes', 'losses', 'snapshot', 'move', 'aliases'] 
 export const REPOSITORY = 'registry.example.com/kvorum';
 export const TAG = 'current';
 /** Releases of this commit's chart must upgrade in place. It is also the tag of its image. */
-export const EARLIER_COMMIT = 'ede32c5';
+export const EARLIER_COMMIT = '9d2e589a';
 
 // Paths in the node.
 export const EARLIER_CHART = '/opt/earlier-chart';

@@ -1,4 +1,4 @@
-# The defaults of chart 0.1.
+# The fewest defaults that a release can have: --reuse-values keeps those of its installation.
 members: 3
 image:
   repository: ""
