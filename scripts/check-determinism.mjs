@@ -39,8 +39,7 @@ const ALLOWED = {
   // Their methods only have the names of Node's timers.
   'base/scope.ts': ['timers'],
   'base/accept-hold.ts': ['timers'],
-  // Runs stat(1) for what Node's statfs leaves out.
-  'storage/disk.ts': ['disk', 'threads'],
+  'storage/disk.ts': ['disk'],
   // Part of the real disk, and of reading certificates.
   'base/pipes.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],

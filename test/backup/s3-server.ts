@@ -39,10 +39,7 @@ export async function startS3Server(
 }
 
 /** The same outside a test. */
-export async function startMinio(
-  cleanup: Cleanup,
-  program: string,
-): Promise<Record<string, string>> {
+async function startMinio(cleanup: Cleanup, program: string): Promise<Record<string, string>> {
   const [port = 0] = await freePorts(1);
   const directory = makeTemporaryDirectory();
   const server = spawn(
