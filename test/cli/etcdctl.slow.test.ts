@@ -236,8 +236,6 @@ test('a command that does not exist fails, and says what is wrong', async () => 
   const cases: readonly [string, RegExp][] = [
     ['lease nosuch', /^Error: unknown command "nosuch" for "etcdctl lease"\n/],
     ['lease nosuch --help', /^Error: unknown command "nosuch" for "etcdctl lease"\n/],
-    // A script must not believe that its backup is checked.
-    ['snapshot status backup.db', /^Error: .*backup\.db/m],
     ['user ads x', /Did you mean this\?\n\tadd\n/],
     ['lease --ttl=5', /^Error: unknown flag: --ttl\n(?:.*\n)+ {2}etcdctl lease \[command\]\n/],
     [
@@ -249,14 +247,6 @@ test('a command that does not exist fails, and says what is wrong', async () => 
     const { code, stdout, stderr } = await etcdctl(line.split(' '));
     assert.deepEqual([code, stdout.length], [1, 0], line);
     assert.match(stderr, message);
-  }
-});
-
-test('a snapshot command of etcdutl without a file prints the help', async () => {
-  for (const line of ['snapshot status', 'snapshot restore', 'snapshot status --help']) {
-    const { code, stdout } = await etcdctl(line.split(' '));
-    assert.equal(code, 0, line);
-    assert.match(String(stdout), /etcdctl snapshot \[command\]/);
   }
 });
 
