@@ -41,15 +41,9 @@ export class NameLookup {
     const query = this.#pending.get(key) ?? this.#ask(key, name, family);
     const known = this.#known.get(key);
     if (known === undefined) return await query;
-    let cancel = (): void => {};
-    const patience = new Promise<readonly LookupAddress[]>((resolve) => {
-      cancel = this.#clock.setTimeout(() => resolve(known), PATIENCE_MS);
-    });
-    try {
-      return await Promise.race([query.catch(() => known), patience]);
-    } finally {
-      cancel();
-    }
+    const { promise: patience, resolve } = Promise.withResolvers<readonly LookupAddress[]>();
+    const cancel = this.#clock.setTimeout(() => resolve(known), PATIENCE_MS);
+    return await Promise.race([query.catch(() => known), patience]).finally(cancel);
   };
 
   #ask(key: string, name: string, family: number): Promise<readonly LookupAddress[]> {

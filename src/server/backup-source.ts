@@ -123,12 +123,12 @@ export class MemberBackupSource implements BackupSource {
   async #untilDurable(index: number): Promise<void> {
     const { driver, clock } = this.#dependencies;
     if (index <= driver.durable.index) return;
-    let cancel = (): void => {};
-    await new Promise<void>((resolve, reject) => {
-      const giveUp = (): void => reject(new Error("this member's disk hangs"));
-      cancel = clock.setTimeout(giveUp, WAL_WAIT_MS);
-      driver.durable.reaches(index).then(resolve, reject);
-    }).finally(() => cancel());
+    const { promise: late, reject } = Promise.withResolvers<never>();
+    const cancel = clock.setTimeout(
+      () => reject(new Error("this member's disk hangs")),
+      WAL_WAIT_MS,
+    );
+    await Promise.race([driver.durable.reaches(index), late]).finally(cancel);
   }
 
   /** Entries that have left the memory in this run, and those that follow them. */

@@ -160,8 +160,8 @@ export class KvorumServer {
   readonly #rootPassword: RootPasswordDependencies;
   /** Whether no move to new addresses is under way. */
   #hasArrived = false;
-  #resolveArrived: () => void = () => {};
-  #resolveStopped: (error: Error | undefined) => void = () => {};
+  readonly #arrived = Promise.withResolvers<void>();
+  readonly #stopped = Promise.withResolvers<Error | undefined>();
   #stopping: Promise<void> | undefined;
 
   protected constructor(
@@ -182,9 +182,7 @@ export class KvorumServer {
     this.data = data;
     this.dependencies = dependencies;
     this.logger = logger.child('server/server');
-    this.stopped = new Promise((resolve) => {
-      this.#resolveStopped = resolve;
-    });
+    this.stopped = this.#stopped.promise;
 
     this.backend = state.backend;
     this.store = state.store;
@@ -344,7 +342,7 @@ export class KvorumServer {
       this.#hasArrived = true;
       this.witness?.start();
       this.#witnessSwitch.start();
-      this.#resolveArrived();
+      this.#arrived.resolve();
     });
     this.#versions.start();
     this.#autoCompactor?.start();
@@ -370,9 +368,7 @@ export class KvorumServer {
   }
 
   async #resolveWhenReady(resolveReady: () => void): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#resolveArrived = resolve;
-    });
+    await this.#arrived.promise;
     await this.publisher.published;
     await this.#versions.decidedIfAlone();
     await settleRootPassword(this.options, this.#rootPassword);
@@ -601,6 +597,6 @@ export class KvorumServer {
         failure ??= asError(error);
       }
     }
-    this.#resolveStopped(failure);
+    this.#stopped.resolve(failure);
   }
 }

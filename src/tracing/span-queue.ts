@@ -87,10 +87,8 @@ export class SpanQueue {
 
   async #end(): Promise<void> {
     this.#cancelTimer?.();
-    let cancel = (): void => {};
-    const isOver = new Promise<void>((resolve) => {
-      cancel = this.#clock.setTimeout(resolve, STOP_TIMEOUT_MS);
-    });
+    const { promise: isOver, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#clock.setTimeout(resolve, STOP_TIMEOUT_MS);
     await Promise.race([this.#sendRest(), isOver]);
     cancel();
     this.#collector.close();

@@ -87,11 +87,9 @@ export async function lookUpAhead(
 ): Promise<Resolve> {
   if (isIP(host) !== 0) return resolve;
   const lookup = resolve(host || 'localhost', isIP(localAddress));
-  let cancel = (): void => {};
-  const waited = new Promise<unknown>((goOn) => {
-    cancel = clock.setTimeout(() => goOn(undefined), patienceMs);
-    lookup.then(goOn, goOn);
-  });
+  const { promise: waited, resolve: goOn } = Promise.withResolvers<unknown>();
+  const cancel = clock.setTimeout(() => goOn(undefined), patienceMs);
+  lookup.then(goOn, goOn);
   await unlessAborted(waited, signal).finally(cancel);
   return () => lookup;
 }

@@ -44,19 +44,16 @@ export interface PublisherDependencies {
  * applied again whatever it had served from memory before a crash.
  */
 export class Publisher {
+  readonly #published = Promise.withResolvers<void>();
   /** Resolves when the cluster knows the name and URLs. */
-  readonly published: Promise<void>;
+  readonly published = this.#published.promise;
   readonly #options: PublisherOptions;
   readonly #dependencies: PublisherDependencies;
-  #resolve: () => void = () => {};
   #isPublishing = false;
 
   constructor(options: PublisherOptions, dependencies: PublisherDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.published = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
   }
 
   /**
@@ -73,7 +70,7 @@ export class Publisher {
   #catchUp(): void {
     const { scope, reads } = this.#dependencies;
     reads.wait((error) => {
-      if (error === null) this.#resolve();
+      if (error === null) this.#published.resolve();
       else if (!scope.isClosed) scope.setTimeout(() => this.#catchUp(), RETRY_MS);
     });
   }
@@ -109,7 +106,7 @@ export class Publisher {
       if (error === null) {
         logger.info('published local member to cluster through raft', fields);
         this.#isPublishing = false;
-        this.#resolve();
+        this.#published.resolve();
         return;
       }
       if (scope.isClosed) return;

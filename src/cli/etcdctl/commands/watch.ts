@@ -169,7 +169,7 @@ function watchToEnd(
 async function watchInteractively(session: Session, variables: readonly string[]): Promise<void> {
   const stream = new WatchStream(await session.connect());
   const reader = inputLines(session.terminal);
-  const { promise: failed, fail } = failure();
+  const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   for (;;) {
     const line = await Promise.race([reader.next(), failed]);
     if (line === undefined) {
@@ -190,14 +190,6 @@ async function watchInteractively(session: Session, variables: readonly string[]
       watchToEnd(stream, request, (response) => show(session, response, command)).catch(fail);
     }
   }
-}
-
-function failure(): { promise: Promise<never>; fail: (error: unknown) => void } {
-  let fail: (error: unknown) => void = () => {};
-  const promise = new Promise<never>((_, reject) => {
-    fail = reject;
-  });
-  return { promise, fail };
 }
 
 function planLine(words: readonly string[], variables: readonly string[]): WatchPlan {
