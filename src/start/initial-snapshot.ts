@@ -184,14 +184,10 @@ async function checkSnapshot(path: string, disk: Disk): Promise<Pick<SnapshotFil
 async function originOf(path: string, disk: Disk): Promise<string> {
   const hash = createHash('sha256');
   const block = Buffer.allocUnsafe(READ_BYTES.value);
-  const file = await disk.open(path, 'read');
-  try {
-    for (let position = 0, count = 1; count > 0; position += count) {
-      count = await file.read(block, 0, READ_BYTES.value, position);
-      hash.update(block.subarray(0, count));
-    }
-  } finally {
-    await file.close();
+  await using file = await disk.open(path, 'read');
+  for (let position = 0, count = 1; count > 0; position += count) {
+    count = await file.read(block, 0, READ_BYTES.value, position);
+    hash.update(block.subarray(0, count));
   }
   return JSON.stringify({ sha256: hash.digest('hex') });
 }

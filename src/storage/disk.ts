@@ -67,6 +67,11 @@ export interface DiskFile {
   /** Whether `path` leads to this file. */
   isAt?(path: string): Promise<boolean>;
   close(): Promise<void>;
+  /**
+   * Closes a file that was only read, or has been synced. An error of closing loses nothing then, and is ignored:
+   * `await using` would wrap it and the block's own error in a SuppressedError, which has no `code`.
+   */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface OpenOptions {
@@ -218,6 +223,10 @@ class NodeFile implements DiskFile {
     const syncedDescriptor = this.#throughDescriptor;
     if (syncedDescriptor !== undefined) await promised((done) => fs.close(syncedDescriptor, done));
     await promised((done) => fs.close(this.#descriptor, done));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
   }
 }
 
@@ -381,12 +390,8 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
   async syncDirectory(path) {
     // Windows refuses to sync a directory that is open for reading. NTFS has a journal for names.
     if (platform === 'win32') return;
-    const directory = await open(path, 'r');
-    try {
-      await syncFile(directory);
-    } finally {
-      await directory.close();
-    }
+    await using directory = await open(path, 'r');
+    await syncFile(directory);
   },
 });
 
@@ -403,16 +408,11 @@ export async function readWholeFile(
   path: string,
   limitBytes: number,
 ): Promise<Uint8Array> {
-  const file = await disk.open(path, 'read');
-  try {
-    const size = await file.sizeBytes();
-    if (size > limitBytes)
-      throw new RangeError(`${path} has ${size} bytes, more than ${limitBytes}`);
-    const bytes = new Uint8Array(size);
-    return bytes.subarray(0, await readFully(file, bytes, 0));
-  } finally {
-    await file.close();
-  }
+  await using file = await disk.open(path, 'read');
+  const size = await file.sizeBytes();
+  if (size > limitBytes) throw new RangeError(`${path} has ${size} bytes, more than ${limitBytes}`);
+  const bytes = new Uint8Array(size);
+  return bytes.subarray(0, await readFully(file, bytes, 0));
 }
 
 /** Like {@link readWholeFile}, for a path that a user has given, which may be a pipe. */

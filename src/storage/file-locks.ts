@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, realpath, rm, stat, symlink } from 'node:fs/promises';
+import { mkdtempDisposable, readFile, realpath, stat, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 
@@ -21,19 +21,18 @@ export async function isLocked(path: string): Promise<boolean> {
  * False if that cannot be tried. It would release a lock of this process, so it is only for etcd's files.
  */
 export async function refusesLock(path: string): Promise<boolean> {
-  const directory = await mkdtemp(join(tmpdir(), 'kvorum-lock-')).catch(() => undefined);
+  const prefix = join(tmpdir(), 'kvorum-lock-');
+  await using directory = await mkdtempDisposable(prefix).catch(() => undefined);
   if (directory === undefined) return false;
   try {
     const { Level } = await import('level');
-    await symlink(await realpath(path), join(directory, 'LOCK'));
-    await new Level(directory, { createIfMissing: false }).open();
+    await symlink(await realpath(path), join(directory.path, 'LOCK'));
+    await new Level(directory.path, { createIfMissing: false }).open();
     return false;
   } catch (error) {
     return (
       error instanceof Error && /LOCK: Resource temporarily unavailable/.test(`${error.cause}`)
     );
-  } finally {
-    await rm(directory, { recursive: true, force: true });
   }
 }
 

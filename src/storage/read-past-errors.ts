@@ -16,26 +16,22 @@ export async function* readPastErrors(
   chunkBytes: number,
   onUnreadable?: (endOffset: number) => void,
 ): AsyncGenerator<Buffer> {
-  const file = await disk.open(path, 'read');
+  await using file = await disk.open(path, 'read');
   const read = (target: Buffer, position: number): Promise<number | undefined> =>
     readFully(file, target, position).catch((error: unknown) => {
       if (!isUnreadable(error)) throw error;
       return undefined;
     });
-  try {
-    const sizeBytes = await file.sizeBytes();
-    for (let position = 0; position < sizeBytes; position += chunkBytes) {
-      const chunk = Buffer.alloc(Math.min(chunkBytes, sizeBytes - position));
-      if ((await read(chunk, position)) === undefined) {
-        for (let at = 0; at < chunk.length; at += PAGE_BYTES) {
-          const page = chunk.subarray(at, at + PAGE_BYTES);
-          if ((await read(page, position + at)) === undefined)
-            onUnreadable?.(position + at + page.length);
-        }
+  const sizeBytes = await file.sizeBytes();
+  for (let position = 0; position < sizeBytes; position += chunkBytes) {
+    const chunk = Buffer.alloc(Math.min(chunkBytes, sizeBytes - position));
+    if ((await read(chunk, position)) === undefined) {
+      for (let at = 0; at < chunk.length; at += PAGE_BYTES) {
+        const page = chunk.subarray(at, at + PAGE_BYTES);
+        if ((await read(page, position + at)) === undefined)
+          onUnreadable?.(position + at + page.length);
       }
-      yield chunk;
     }
-  } finally {
-    await file.close();
+    yield chunk;
   }
 }

@@ -107,5 +107,6 @@ function fileOf(bytes: Buffer): DiskFile {
       bytes.copy(target, offset, position, position + sizeBytes),
     sizeBytes: async () => bytes.length,
     close: async () => {},
+    [Symbol.asyncDispose]: async () => {},
   };
 }

@@ -304,6 +304,8 @@ class ProcessFile implements DiskFile {
 
   async close(): Promise<void> {}
 
+  async [Symbol.asyncDispose](): Promise<void> {}
+
   #later(done: DiskCallback, work: Work, action: () => void, interrupted = action): void {
     this.#disk.carryOut(this.#life, action, interrupted, { ...work, kind: this.#kind }).then(
       () => done(null),

@@ -124,12 +124,8 @@ export class DirectoryRecords implements ConditionalRecords {
   }
 
   async #write(path: string, blocks: readonly Buffer[]): Promise<void> {
-    const file = await this.#disk.open(path, 'create', { permissions: PERMISSIONS });
-    try {
-      await writeBlocks(file, blocks);
-    } finally {
-      await file.close();
-    }
+    await using file = await this.#disk.open(path, 'create', { permissions: PERMISSIONS });
+    await writeBlocks(file, blocks);
   }
 
   /** Resolves to false if another writer has taken the number. */

@@ -75,21 +75,19 @@ export class DirectoryStorage implements BackupStorage {
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
-    const file = await this.#disk.open(join(this.#root, name), 'read').catch(async (error) => {
-      if (!hasCode(error, 'ENOENT')) throw error;
-      await this.#mustBeThere();
-      throw new MissingFileError(`${name} is missing`);
-    });
-    try {
-      for (let position = 0; ;) {
-        const block = Buffer.allocUnsafe(READ_BYTES.value);
-        const count = await file.read(block, 0, READ_BYTES.value, position);
-        if (count === 0) return;
-        yield block.subarray(0, count);
-        position += count;
-      }
-    } finally {
-      await file.close();
+    await using file = await this.#disk
+      .open(join(this.#root, name), 'read')
+      .catch(async (error) => {
+        if (!hasCode(error, 'ENOENT')) throw error;
+        await this.#mustBeThere();
+        throw new MissingFileError(`${name} is missing`);
+      });
+    for (let position = 0; ;) {
+      const block = Buffer.allocUnsafe(READ_BYTES.value);
+      const count = await file.read(block, 0, READ_BYTES.value, position);
+      if (count === 0) return;
+      yield block.subarray(0, count);
+      position += count;
     }
   }
 

@@ -157,17 +157,13 @@ export async function* unpacked(blocks: AsyncIterable<Buffer>): AsyncGenerator<B
 }
 
 async function* blocksOf(path: string, disk: Disk, sizeBytes = READ_BYTES): AsyncGenerator<Buffer> {
-  const file = await disk.open(path, 'read');
-  try {
-    for (let position = 0; ;) {
-      const block = Buffer.allocUnsafe(sizeBytes);
-      const count = await file.read(block, 0, sizeBytes, position);
-      if (count === 0) return;
-      position += count;
-      yield block.subarray(0, count);
-    }
-  } finally {
-    await file.close();
+  await using file = await disk.open(path, 'read');
+  for (let position = 0; ;) {
+    const block = Buffer.allocUnsafe(sizeBytes);
+    const count = await file.read(block, 0, sizeBytes, position);
+    if (count === 0) return;
+    position += count;
+    yield block.subarray(0, count);
   }
 }
 

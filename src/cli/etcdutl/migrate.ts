@@ -42,7 +42,7 @@ async function returnToEtcdData(
 ): Promise<void> {
   const dataDir = options.text('data-dir');
   const outputDir = options.text('output-dir') || directoryBeside(dataDir);
-  const progress = new ProgressBar(terminal, 'Writing the database');
+  using progress = new ProgressBar(terminal, 'Writing the database');
   try {
     const request = {
       dataDir,
@@ -68,8 +68,6 @@ async function returnToEtcdData(
     if (options.text('output-dir') !== '' || !isUnwritable(error, outputDir)) throw error;
     const advice = `choose another --output-dir, such as ${join(dataDir, 'for-etcd')}`;
     throw new CommandError(EXIT.error, `${error.message}: ${advice}`);
-  } finally {
-    progress.finish();
   }
 }
 

@@ -63,7 +63,7 @@ async function runRestore(
   const skipHashCheck = options.boolean('skip-hash-check');
   const dir = skipHashCheck ? await memberBehind(snapshotPath, nodeDisk) : undefined;
   if (dir === undefined) mustExist(snapshotPath, 'open');
-  const progress = new ProgressBar(terminal, 'Restoring the snapshot');
+  using progress = new ProgressBar(terminal, 'Restoring the snapshot');
   const onProgress = (copiedBytes: number, fileBytes: number): void =>
     progress.show(copiedBytes, fileBytes);
   const request = {
@@ -78,15 +78,11 @@ async function runRestore(
   };
   const tools = { disk: nodeDisk, clock: systemClock, logger };
   await warnOfUsedDirectories({ ...request, ...initialClusterOf(request) }, terminal);
-  try {
-    await forOwnersOf(request, logger, () =>
-      dir === undefined
-        ? restoreSnapshot(request, { ...tools, onProgress })
-        : restoreMemberDirectory(dir, request, tools),
-    );
-  } finally {
-    progress.finish();
-  }
+  await forOwnersOf(request, logger, () =>
+    dir === undefined
+      ? restoreSnapshot(request, { ...tools, onProgress })
+      : restoreMemberDirectory(dir, request, tools),
+  );
 }
 
 const RESTORE_OPTIONS: readonly OptionSpec[] = [

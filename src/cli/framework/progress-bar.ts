@@ -39,4 +39,8 @@ export class ProgressBar {
     if (this.#isOpen) this.#terminal.writeError('\n');
     this.#isOpen = false;
   }
+
+  [Symbol.dispose](): void {
+    this.finish();
+  }
 }

@@ -71,20 +71,16 @@ export async function withProgress<T>(
   total: number,
   work: (onProgress: (done: number) => void) => Promise<T>,
 ): Promise<T> {
-  const bar = new ProgressBar(terminal, title);
+  using bar = new ProgressBar(terminal, title);
   let told = 0;
-  try {
-    return await work((done) => {
-      if (terminal.showsProgress && total > 0) bar.show(done, total);
-      else if (done >= told + KEYS_PER_LINE) {
-        told += KEYS_PER_LINE;
-        const amount = total > 0 ? `${groupDigits(told)} of ${keysText(total)}` : keysText(told);
-        terminal.writeError(`${title}: ${amount}\n`);
-      }
-    });
-  } finally {
-    bar.finish();
-  }
+  return await work((done) => {
+    if (terminal.showsProgress && total > 0) bar.show(done, total);
+    else if (done >= told + KEYS_PER_LINE) {
+      told += KEYS_PER_LINE;
+      const amount = total > 0 ? `${groupDigits(told)} of ${keysText(total)}` : keysText(told);
+      terminal.writeError(`${title}: ${amount}\n`);
+    }
+  });
 }
 
 export class PlanRun {

@@ -233,17 +233,15 @@ export class Source {
       throw new Error('a snapshot file knows no times: leave --at out, or use --rev');
     }
     return withPlainFile(source, directory, this.#terminal, async (plain) => {
-      const file = await SnapshotFile.open(plain, nodeDisk).catch((error: unknown) => {
-        if (!(error instanceof BoltCorruptError)) throw error;
-        throw new Error(
-          `${this.#from} is not a whole snapshot, plain or gzip (${error.message}). A file of JSON is for "kvorum import"`,
-        );
-      });
-      try {
+      {
+        await using file = await SnapshotFile.open(plain, nodeDisk).catch((error: unknown) => {
+          if (!(error instanceof BoltCorruptError)) throw error;
+          throw new Error(
+            `${this.#from} is not a whole snapshot, plain or gzip (${error.message}). A file of JSON is for "kvorum import"`,
+          );
+        });
         if (file.hasDigest) await file.checkDigest();
         else this.#warn('note: the file has no checksum, so damage in it may go unnoticed');
-      } finally {
-        await file.close();
       }
       await convertDatabase(plain, path, {}, TOOLS);
       return { origin: 'the snapshot' };

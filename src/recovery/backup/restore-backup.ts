@@ -105,11 +105,9 @@ export async function unpackFullBackup(
 ): Promise<void> {
   const { storage, disk } = tools;
   const path = `${backendPath}.db`;
-  const file = await disk.open(path, 'create');
-  try {
+  {
+    await using file = await disk.open(path, 'create');
     await writeBlocks(file, readFullBackup(storage, full));
-  } finally {
-    await file.close();
   }
   await convertDatabase(path, backendPath, { index: full.index, term: 0 }, tools);
   await disk.removeTree(path);

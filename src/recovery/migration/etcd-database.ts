@@ -40,7 +40,7 @@ const MAX_RECORDS = 100_000;
  * empty and counts as a new database. Throws {@link BoltCorruptError}.
  */
 export async function readDatabaseFacts(disk: Disk, path: string): Promise<DatabaseFacts> {
-  const file = await disk.open(path, 'read');
+  await using file = await disk.open(path, 'read');
   try {
     if ((await file.sizeBytes()) === 0) return NO_FACTS;
     const bolt = await BoltFile.open(file);
@@ -64,8 +64,6 @@ export async function readDatabaseFacts(disk: Disk, path: string): Promise<Datab
   } catch (error) {
     if (error instanceof SyntaxError) throw new BoltCorruptError(error.message);
     throw error;
-  } finally {
-    await file.close();
   }
 }
 

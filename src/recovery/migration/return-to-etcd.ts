@@ -179,14 +179,10 @@ async function writeDatabase(
   database: DatabaseSnapshot,
   { disk, onProgress }: ReturnDependencies,
 ): Promise<void> {
-  const file = await disk.open(path, 'create');
-  try {
-    await writeBlocks(file, database.blocks(), (writtenBytes) =>
-      onProgress?.(writtenBytes, database.sizeBytes),
-    );
-  } finally {
-    await file.close();
-  }
+  await using file = await disk.open(path, 'create');
+  await writeBlocks(file, database.blocks(), (writtenBytes) =>
+    onProgress?.(writtenBytes, database.sizeBytes),
+  );
 }
 
 /** Writes a WAL that starts where the database ends. */

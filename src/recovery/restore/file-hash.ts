@@ -26,25 +26,21 @@ export async function withStoreOfFile<T>(
   use: (store: MvccStore) => Promise<T>,
   checkRecord: (key: Buffer, value: Buffer) => void = () => {},
 ): Promise<T> {
-  const file = await SnapshotFile.open(path, nodeDisk);
+  await using file = await SnapshotFile.open(path, nodeDisk);
+  const records = await FileRecords.read(await file.buckets(), checkRecord);
+  const store = await MvccStore.open(
+    { cacheSizeBytes: 0 },
+    {
+      records,
+      leases: { attach: () => {}, detach: () => {} },
+      clock: systemClock,
+      logger: silentLogger,
+    },
+  );
   try {
-    const records = await FileRecords.read(await file.buckets(), checkRecord);
-    const store = await MvccStore.open(
-      { cacheSizeBytes: 0 },
-      {
-        records,
-        leases: { attach: () => {}, detach: () => {} },
-        clock: systemClock,
-        logger: silentLogger,
-      },
-    );
-    try {
-      return await use(store);
-    } finally {
-      await store.close();
-    }
+    return await use(store);
   } finally {
-    await file.close();
+    await store.close();
   }
 }
 

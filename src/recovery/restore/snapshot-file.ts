@@ -97,6 +97,10 @@ export class SnapshotFile {
   close(): Promise<void> {
     return this.#file.close();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#file[Symbol.asyncDispose]();
+  }
 }
 
 export const salvageCommand = (directory: string): string =>

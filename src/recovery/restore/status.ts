@@ -27,25 +27,21 @@ const STORAGE_VERSION = Buffer.from('storageVersion');
 
 /** Reads a whole snapshot file. Throws the error of node:fs, or BoltCorruptError. */
 export async function snapshotStatus(path: string): Promise<SnapshotStatus> {
-  const file = await SnapshotFile.open(path, nodeDisk);
+  await using file = await SnapshotFile.open(path, nodeDisk);
   const live = new Set<string>();
   let hash = 0;
   let revision = 0;
   let version = '';
-  try {
-    for (const bucket of await file.buckets()) {
-      hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
-      for await (const batch of bucket.scan()) {
-        for (const [key, value] of batch) {
-          hash = crc32c(value, crc32c(key, hash));
-          if (bucket.name === 'meta' && key.equals(STORAGE_VERSION)) version = value.toString();
-          if (bucket.name !== 'key') continue;
-          revision = countKey(live, key, value);
-        }
+  for (const bucket of await file.buckets()) {
+    hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
+    for await (const batch of bucket.scan()) {
+      for (const [key, value] of batch) {
+        hash = crc32c(value, crc32c(key, hash));
+        if (bucket.name === 'meta' && key.equals(STORAGE_VERSION)) version = value.toString();
+        if (bucket.name !== 'key') continue;
+        revision = countKey(live, key, value);
       }
     }
-  } finally {
-    await file.close();
   }
   return { hash, revision, totalKey: live.size, totalSizeBytes: file.sizeBytes, version };
 }

@@ -92,15 +92,13 @@ export class Snapshotter {
     const startMs = this.#nowMs();
     const bytes = encodeSnapFile(snapshot);
     const encodedMs = this.#nowMs();
-    const file = await this.#disk.open(temporary, 'create', { permissions: 0o666 });
     let syncMs = 0;
-    try {
+    {
+      await using file = await this.#disk.open(temporary, 'create', { permissions: 0o666 });
       await promised((done) => file.write(bytes, bytes.length, 0, done));
       const writtenMs = this.#nowMs();
       await promised((done) => file.sync(done));
       syncMs = this.#nowMs() - writtenMs;
-    } finally {
-      await file.close();
     }
     await this.#disk.rename(temporary, join(this.#directory, name));
     await this.#disk.syncDirectory(this.#directory);

@@ -58,14 +58,12 @@ export async function createWal(
 
   const segment = makeSegment(directory, 0, 0);
   const path = isInPlace ? join(dir, '0.tmp') : makeSegment(dir, 0, 0).path;
-  const file = await disk.open(path, 'create');
-  try {
+  // Windows does not rename a directory in which a file is open.
+  {
+    await using file = await disk.open(path, 'create');
     await file.truncate(Math.max(options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES, offset));
     await promised((done) => file.write(head, offset, 0, done));
     await promised((done) => file.sync(done));
-  } finally {
-    // Windows does not rename a directory in which a file is open.
-    await file.close();
   }
   await disk.syncDirectory(dir);
   const [from, to] = isInPlace ? [path, segment.path] : [dir, directory];

@@ -52,20 +52,16 @@ export async function readRecords(
   let crc = 0;
   let offset = 0;
   for (const [position, segment] of segments.entries()) {
-    const file = await disk.open(segment.path, 'read');
-    try {
-      const isLast = position === segments.length - 1;
-      const reader = new SegmentReader(file, await file.sizeBytes(), segment.path, isLast, crc);
-      await reader.read(visit);
-      // Any later loss breaks the running checksum, but this one would restart it.
-      if (!isLast && reader.offset <= CRC_RECORD_BYTES) {
-        throw new WalCorruptError('the segment has no records', segment.path, reader.offset);
-      }
-      crc = reader.crc;
-      offset = reader.offset;
-    } finally {
-      await file.close();
+    await using file = await disk.open(segment.path, 'read');
+    const isLast = position === segments.length - 1;
+    const reader = new SegmentReader(file, await file.sizeBytes(), segment.path, isLast, crc);
+    await reader.read(visit);
+    // Any later loss breaks the running checksum, but this one would restart it.
+    if (!isLast && reader.offset <= CRC_RECORD_BYTES) {
+      throw new WalCorruptError('the segment has no records', segment.path, reader.offset);
     }
+    crc = reader.crc;
+    offset = reader.offset;
   }
   return { offset, crc };
 }
@@ -88,19 +84,15 @@ export async function readRecordsFrom(
 ): Promise<RecordPlace | undefined> {
   let { offset, crc } = from;
   for (const { path, sequence } of segments.filter((each) => each.sequence >= from.sequence)) {
-    const file = await disk.open(path, 'read');
-    try {
-      const reader = new SegmentReader(file, await file.sizeBytes(), path, false, crc);
-      reader.offset = offset;
-      await reader.read((type, data, start, end) => {
-        reader.isDone = visit(type, data, start, end);
-      });
-      crc = reader.crc;
-      if (reader.isDone) return { sequence, offset: reader.offset, crc };
-      offset = 0;
-    } finally {
-      await file.close();
-    }
+    await using file = await disk.open(path, 'read');
+    const reader = new SegmentReader(file, await file.sizeBytes(), path, false, crc);
+    reader.offset = offset;
+    await reader.read((type, data, start, end) => {
+      reader.isDone = visit(type, data, start, end);
+    });
+    crc = reader.crc;
+    if (reader.isDone) return { sequence, offset: reader.offset, crc };
+    offset = 0;
   }
   return undefined;
 }

@@ -29,13 +29,9 @@ export async function repairWal(disk: Disk, directory: string, logger: Logger): 
     if (!(error instanceof WalTornError)) throw error;
     logger.warn('repairing a torn WAL segment', { path: last.path, offset: error.offset });
     await keepCopy(disk, directory, last.path, logger);
-    const file = await disk.open(last.path, 'write');
-    try {
-      await file.truncate(error.offset);
-      await promised((done) => file.sync(done));
-    } finally {
-      await file.close();
-    }
+    await using file = await disk.open(last.path, 'write');
+    await file.truncate(error.offset);
+    await promised((done) => file.sync(done));
     await disk.syncDirectory(directory);
     logger.info('repaired', { path: last.path });
     return true;
@@ -68,26 +64,18 @@ async function keepCopy(
 }
 
 async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
-  const source = await disk.open(from, 'read');
-  try {
-    const target = await disk.open(to, 'create');
-    try {
-      const chunk = Buffer.allocUnsafeSlow(COPY_CHUNK_BYTES);
-      for (let position = 0; ;) {
-        const count = await source.read(chunk, 0, chunk.length, position);
-        if (count === 0) break;
-        const at = position;
-        position += count;
-        // Most of a segment is often a hole.
-        if (chunk.subarray(0, count).equals(ZEROS.subarray(0, count))) continue;
-        await promised((done) => target.write(chunk, count, at, done));
-      }
-      await target.truncate(await source.sizeBytes());
-      await promised((done) => target.sync(done));
-    } finally {
-      await target.close();
-    }
-  } finally {
-    await source.close();
+  await using source = await disk.open(from, 'read');
+  await using target = await disk.open(to, 'create');
+  const chunk = Buffer.allocUnsafeSlow(COPY_CHUNK_BYTES);
+  for (let position = 0; ;) {
+    const count = await source.read(chunk, 0, chunk.length, position);
+    if (count === 0) break;
+    const at = position;
+    position += count;
+    // Most of a segment is often a hole.
+    if (chunk.subarray(0, count).equals(ZEROS.subarray(0, count))) continue;
+    await promised((done) => target.write(chunk, count, at, done));
   }
+  await target.truncate(await source.sizeBytes());
+  await promised((done) => target.sync(done));
 }

@@ -68,12 +68,10 @@ export async function copyRestoredWal(
   await makeDurableDirectory(directory, disk);
   await removeSyncMark(disk, directory);
   const part = join(directory, '0.tmp');
-  const file = await disk.open(part, 'create');
-  try {
+  {
+    await using file = await disk.open(part, 'create');
     await file.truncate(await disk.fileSizeBytes(segment.path));
     await writeBlocks(file, [bytes]);
-  } finally {
-    await file.close();
   }
   await disk.rename(part, join(directory, basename(segment.path)));
   await disk.syncDirectory(directory);

@@ -61,13 +61,9 @@ export class SyncMark {
 export async function readSyncMark(disk: Disk, directory: string): Promise<SyncMark | undefined> {
   const path = syncMarkPath(directory);
   if (!(await disk.exists(path))) return undefined;
-  const file = await disk.open(path, 'read');
-  try {
-    const bytes = Buffer.alloc(MARK_BYTES);
-    return SyncMark.decode(bytes.subarray(0, await file.read(bytes, 0, MARK_BYTES, 0)));
-  } finally {
-    await file.close();
-  }
+  await using file = await disk.open(path, 'read');
+  const bytes = Buffer.alloc(MARK_BYTES);
+  return SyncMark.decode(bytes.subarray(0, await file.read(bytes, 0, MARK_BYTES, 0)));
 }
 
 /** Like {@link readRecords}, but throws {@link WalDirectoryError} if they end before the mark. */

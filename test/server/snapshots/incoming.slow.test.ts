@@ -71,6 +71,7 @@ function failingDisk(fault: 'write' | 'rename'): Disk {
         truncate: (sizeBytes) => file.truncate(sizeBytes),
         sizeBytes: () => file.sizeBytes(),
         close: () => file.close(),
+        [Symbol.asyncDispose]: () => file[Symbol.asyncDispose](),
         write(bytes, sizeBytes, position, done) {
           if (++writes === 2) setImmediate(() => done(fail('ENOSPC')));
           else file.write(bytes, sizeBytes, position, done);

@@ -180,6 +180,7 @@ describe('visiting all records of a bucket', () => {
         if (!name.endsWith('.ldb')) return file;
         return Object.assign(Object.create(file), {
           close: () => file.close(),
+          [Symbol.asyncDispose]: () => file[Symbol.asyncDispose](),
           sizeBytes: () => file.sizeBytes(),
           read: (...given: Parameters<typeof file.read>) => {
             // Footer and index of a table are small, a piece of it is not.

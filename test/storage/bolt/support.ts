@@ -33,6 +33,8 @@ export class BytesFile implements DiskFile {
 
   async close(): Promise<void> {}
 
+  async [Symbol.asyncDispose](): Promise<void> {}
+
   write(): void {
     throw new Error('not for writing');
   }

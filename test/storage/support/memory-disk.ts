@@ -181,4 +181,6 @@ class OpenMemoryFile implements DiskFile {
   }
 
   async close(): Promise<void> {}
+
+  async [Symbol.asyncDispose](): Promise<void> {}
 }

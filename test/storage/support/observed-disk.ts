@@ -123,6 +123,7 @@ export class ObservedDisk implements Disk {
       read: (...request) => file.read(...request),
       sizeBytes: () => file.sizeBytes(),
       close: () => file.close(),
+      [Symbol.asyncDispose]: () => file[Symbol.asyncDispose](),
       truncate: (sizeBytes) => {
         this.#beforeChange(`truncate ${path}`);
         return file.truncate(sizeBytes);

@@ -170,12 +170,8 @@ async function runMakeMirror(session: Session, invocation: Invocation): Promise<
   const given = options.integer('rev');
   // If a start revision is given, the existing keys are not copied.
   const copyAll = async (): Promise<number> => {
-    const progress = new ProgressBar(session.terminal, 'Copying the keys');
-    try {
-      return await mirror.copyAll((copiedKeys, allKeys) => progress.show(copiedKeys, allKeys));
-    } finally {
-      progress.finish();
-    }
+    using progress = new ProgressBar(session.terminal, 'Copying the keys');
+    return await mirror.copyAll((copiedKeys, allKeys) => progress.show(copiedKeys, allKeys));
   };
   const startRevision = given > 1 ? given : (await copyAll()) + 1;
   if (session.terminal.showsProgress) {

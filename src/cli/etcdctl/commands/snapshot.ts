@@ -31,30 +31,26 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
   const timeoutMs = options.isSet('command-timeout')
     ? session.commandTimeoutMs
     : Number.POSITIVE_INFINITY;
-  const progress = new ProgressBar(session.terminal, 'Saving the snapshot');
+  using progress = new ProgressBar(session.terminal, 'Saving the snapshot');
   let sizeBytes = 0;
   let version = '';
   let buffer: Buffer = Buffer.alloc(0);
   let waitingBytes = 0;
-  try {
-    for await (const message of connection.serverStream(
-      Maintenance.methods.snapshot,
-      {},
-      timeoutMs,
-    )) {
-      buffer = withRoom(buffer, waitingBytes + message.blob.length, waitingBytes);
-      buffer.set(message.blob, waitingBytes);
-      waitingBytes += message.blob.length;
-      if (waitingBytes >= WRITE_BYTES) {
-        await file.writeFile(buffer.subarray(0, waitingBytes));
-        waitingBytes = 0;
-      }
-      sizeBytes += message.blob.length;
-      version = message.version;
-      progress.show(sizeBytes, sizeBytes + Number(message.remainingBytes));
+  for await (const message of connection.serverStream(
+    Maintenance.methods.snapshot,
+    {},
+    timeoutMs,
+  )) {
+    buffer = withRoom(buffer, waitingBytes + message.blob.length, waitingBytes);
+    buffer.set(message.blob, waitingBytes);
+    waitingBytes += message.blob.length;
+    if (waitingBytes >= WRITE_BYTES) {
+      await file.writeFile(buffer.subarray(0, waitingBytes));
+      waitingBytes = 0;
     }
-  } finally {
-    progress.finish();
+    sizeBytes += message.blob.length;
+    version = message.version;
+    progress.show(sizeBytes, sizeBytes + Number(message.remainingBytes));
   }
   if (sizeBytes % SECTOR_BYTES !== DIGEST_BYTES) {
     throw failed(`sha256 checksum not found [bytes: ${sizeBytes}]`);

@@ -89,25 +89,21 @@ class UsageReader {
   }
 
   async read(): Promise<UsageResponse> {
-    const progress = new ProgressBar(this.#session.terminal, 'Reading keys and values');
+    using progress = new ProgressBar(this.#session.terminal, 'Reading keys and values');
     let from = this.#prefix;
     let limit = FIRST_PAGE_KEYS;
     let header: RangeResponse['header'];
-    try {
-      for (;;) {
-        const page = await this.#range(from, this.#prefix, { limit });
-        header = page.header;
-        for (const pair of page.kvs) this.#add(pair);
-        progress.show(this.#keys, this.#keys + page.count - page.kvs.length);
-        const last = page.kvs.at(-1);
-        if (!page.more || last === undefined) break;
-        from = Buffer.concat([last.key, ZERO]);
-        const pageBytes = page.kvs.reduce((sum, pair) => sum + sizeOf(pair), 0);
-        const fitting = Math.floor((PAGE_BYTES * page.kvs.length) / pageBytes);
-        limit = Math.min(Math.max(fitting, 1), MAX_PAGE_KEYS);
-      }
-    } finally {
-      progress.finish();
+    for (;;) {
+      const page = await this.#range(from, this.#prefix, { limit });
+      header = page.header;
+      for (const pair of page.kvs) this.#add(pair);
+      progress.show(this.#keys, this.#keys + page.count - page.kvs.length);
+      const last = page.kvs.at(-1);
+      if (!page.more || last === undefined) break;
+      from = Buffer.concat([last.key, ZERO]);
+      const pageBytes = page.kvs.reduce((sum, pair) => sum + sizeOf(pair), 0);
+      const fitting = Math.floor((PAGE_BYTES * page.kvs.length) / pageBytes);
+      limit = Math.min(Math.max(fitting, 1), MAX_PAGE_KEYS);
     }
     this.#close();
     return {

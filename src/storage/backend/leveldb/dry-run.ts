@@ -44,6 +44,7 @@ export class DryRunDisk implements DatabaseDisk {
       truncate: async (sizeBytes) => void this.#sizes.set(path, sizeBytes),
       sizeBytes: async () => Math.min((await file?.sizeBytes()) ?? 0, limit()),
       close: async () => file?.close(),
+      [Symbol.asyncDispose]: async () => file?.[Symbol.asyncDispose](),
     };
   }
 
