@@ -281,7 +281,12 @@ async function fail(
 }
 
 /** Errors about existing data, by class name: the classes are part of the server, which is loaded late. */
-const DATA_ERRORS = ['DataDirectoryError', 'BackendLockedError', 'BackendFormatError'];
+const DATA_ERRORS = [
+  'DataDirectoryError',
+  'BackendLockedError',
+  'BackendFormatError',
+  'BackendSpaceError',
+];
 
 function asStartError(error: unknown): StartError {
   const isDataError = error instanceof Error && DATA_ERRORS.includes(error.name);

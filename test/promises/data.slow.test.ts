@@ -78,8 +78,10 @@ async function assertWhole(
   recorded: Recorded,
 ): Promise<void> {
   assert.ok(existsSync(join(dataDirectory, 'member')));
+  const isOld = !existsSync(join(dataDirectory, 'member/backend/metadata'));
   const member = await startMember(t, { dataDirectory });
   await assertAnswers(member, recorded);
+  assert.equal(member.output.includes('migrating the store'), isOld, member.output);
   const { header } = JSON.parse(await etcdctl(member, recorded.login, 'put new yes -w json'));
   assert.equal(header.revision, recorded.revision + 1);
   await member.stop();
@@ -173,6 +175,7 @@ async function assertFinished(t: TestContext, dir: string, recorded: Recorded): 
   await assertAnswers(await startMember(t, { dataDirectory: `${dir}-salvaged` }), recorded);
   const member = await startMember(t, { dataDirectory: dir });
   await assertAnswers(member, recorded);
+  assert.doesNotMatch(member.output, /migrating the store/);
   assert.match(await etcdctl(member, recorded.login, 'defrag'), /^Finished defragmenting/);
   await waitUntil(
     () => `the end of the defragmentation:\n${member.output}`,

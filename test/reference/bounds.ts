@@ -38,11 +38,10 @@ import * as database from '../../src/storage/backend/database.js';
 import * as defragment from '../../src/storage/backend/defragment.js';
 import * as deletedKeys from '../../src/storage/backend/deleted-keys.js';
 import * as levelDatabase from '../../src/storage/backend/level-database.js';
-import * as oldLayouts from '../../src/storage/backend/old-layouts.js';
+import * as levelStart from '../../src/storage/backend/level-start.js';
 import * as openStore from '../../src/storage/backend/open-store.js';
 import * as revisionBatch from '../../src/storage/backend/revision-batch.js';
 import * as space from '../../src/storage/backend/space.js';
-import * as tableGroups from '../../src/storage/backend/table-groups.js';
 import * as views from '../../src/storage/backend/views.js';
 import { LEAVES_FREE_BYTES, type Work } from '../../src/storage/space-budget.js';
 import * as wal from '../../src/storage/wal/wal.js';
@@ -110,7 +109,7 @@ const databaseBounds = (small: Small): Bound[] => [
   [
     'the list of deleted revisions',
     `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES.value)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES.value)}. A compaction can exceed that by what it takes from the index`,
-    `\`SpaceReclaimer\`; a start at ${oldLayouts.LONG_LIST_FACTOR} times the limit`,
+    `\`SpaceReclaimer\`; a start at ${space.LONG_LIST_FACTOR} times the limit`,
     'reserve; the excess is memory',
   ],
   [
@@ -139,14 +138,14 @@ const databaseBounds = (small: Small): Bound[] => [
   ],
   [
     'a merge',
-    `${size(tableGroups.MAX_GROUP_BYTES + database.MAX_TABLE_BYTES)} of revisions, or ${size(defragment.METADATA_MERGE_BYTES)} of metadata`,
-    'the cuts of a start, and the size of tables',
+    `${size(4 * database.MAX_TABLE_BYTES)} of revisions, or ${size(defragment.METADATA_MERGE_BYTES)} of metadata`,
+    'the size of tables, which are written in ascending order',
     'headroom',
   ],
   [
     'each manifest and `LOG`',
     `${size(levelDatabase.DEFAULT_MANIFEST_GROWTH_BYTES.value)} of growth, and about five times that`,
-    `\`OpenStore\` reopens that LevelDB; new views wait ${time(views.VIEW_WAIT_MS.first)} to ${time(views.VIEW_WAIT_MS.max)} for open ones. A start shortens a manifest that is ${size(oldLayouts.LONG_MANIFEST_BYTES)} longer than its tables need`,
+    `\`OpenStore\` reopens that LevelDB; new views wait ${time(views.VIEW_WAIT_MS.first)} to ${time(views.VIEW_WAIT_MS.max)} for open ones. A start shortens a manifest that is ${size(levelStart.LONG_MANIFEST_BYTES)} longer than its tables need`,
     'headroom',
   ],
   ['`*.log.broken`', 'those of one power failure', '`repairLogs`', 'headroom'],

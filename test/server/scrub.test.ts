@@ -16,8 +16,7 @@ async function startScrub() {
       yield { checkedBytes, totalBytes: 16e6 };
     }
   }
-  async function* addChecksums(): AsyncGenerator<number> {}
-  const backend = { checkTables, addChecksums };
+  const backend = { checkTables };
   const scrub = new Scrub(24 * 3_600_000, { backend, scope: clock.scope, logger: silentLogger });
   const after = async (delayMs: number) => {
     clock.advance(delayMs);

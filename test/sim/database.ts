@@ -193,11 +193,6 @@ class SimDatabase implements Database {
     );
   }
 
-  async lastKey(range: StoreRange): Promise<Buffer | undefined> {
-    const key = this.#keysIn(range).at(-1);
-    return key === undefined ? undefined : Buffer.from(key, 'latin1');
-  }
-
   /** What was deleted here takes no space, as if its table had been merged at once. */
   async tableBytes(range: StoreRange): Promise<number> {
     const sizeOf = (key: string) => (this.#records.get(key)?.length ?? 0) + RECORD_OVERHEAD_BYTES;

@@ -6,7 +6,6 @@ import {
   BUCKET_PREFIXES,
   DELETED_PREFIX,
   LOCAL_PREFIX,
-  OLD_LOCAL_PREFIX,
 } from '../../src/storage/backend/buckets.js';
 import { DeletedKeys } from '../../src/storage/backend/deleted-keys.js';
 import { encodeNumber } from '../../src/storage/backend/numbers.js';
@@ -95,7 +94,7 @@ export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   const live = values.get(local('live'));
   if (live === undefined || dice.chance(50)) changes.push([local('format'), encodeNumber(1)]);
   else {
-    const oldLive = `${String.fromCharCode(OLD_LOCAL_PREFIX)}live`;
+    const oldLive = '\0live';
     changes.push([local('format'), undefined], [local('live'), undefined], [oldLive, bare(live)]);
   }
   records.apply(changes);

@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.js';
 import {
   assertNotInUse,
   Backend,
+  finishInterruptedMigration,
   hasReplaced,
   moveIntoPlace,
   type ReplaceStep,
@@ -86,6 +87,7 @@ export async function consistentIndexOf(
   dependencies: Pick<RecoveryDependencies, 'disk' | 'clock' | 'logger'>,
 ): Promise<number> {
   const { disk, clock, logger } = dependencies;
+  await finishInterruptedMigration(path, disk);
   if (!(await disk.exists(path))) return 0;
   const backend = await Backend.open({ path }, { clock, logger, disk });
   try {

@@ -25,12 +25,13 @@ import type { FrozenState } from './frozen-state.js';
 import type { StoreRange } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
-import { OLD_LAYOUTS } from './old-layouts.js';
+import { OldStoreError } from './old-store/layout.js';
+import { finishInterruptedMigration, migrate } from './old-store/migrate.js';
 import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
-import { KeyBucketSpace } from './space.js';
+import { KeyBucketSpace, LONG_LIST_FACTOR } from './space.js';
 import type { SplitDatabase } from './split-database.js';
 import type { RecordRun } from './write-buffer.js';
 
@@ -140,10 +141,29 @@ export class Backend {
   }
 
   /**
-   * Opens or creates the store. Throws BackendLockedError if another process has it open, BackendFormatError if it
-   * needs a later version, BackendCorruptError if more than the end of LevelDB's log is damaged.
+   * Opens or creates the store, and migrates one of an earlier format. Throws BackendLockedError if another process has
+   * it open, BackendFormatError if it needs a later version, BackendSpaceError if the migration does not fit,
+   * BackendCorruptError if more than the end of LevelDB's log is damaged.
    */
   static async open(options: BackendOptions, dependencies: BackendDependencies): Promise<Backend> {
+    const { disk = nodeDisk, logger, clock } = dependencies;
+    await finishInterruptedMigration(options.path, disk);
+    return await Backend.openAsItIs(options, dependencies).catch(async (error: unknown) => {
+      if (!(error instanceof OldStoreError)) throw error;
+      const tools = { disk, logger, clock };
+      await migrate(options.path, {
+        ...tools,
+        open: (path) => Backend.openAsItIs({ path }, tools),
+      });
+      return await Backend.openAsItIs(options, dependencies);
+    });
+  }
+
+  /** Throws OldStoreError where {@link open} migrates. */
+  static async openAsItIs(
+    options: BackendOptions,
+    dependencies: BackendDependencies,
+  ): Promise<Backend> {
     const { disk = nodeDisk, logger, clock } = dependencies;
     await makeDurableDirectory(options.path, disk);
     const database = await openDatabase(options, { disk, logger, clock });
@@ -158,13 +178,14 @@ export class Backend {
     }
   }
 
+  /** Beside such a list, as after a move to a small container, the index and the caches may not fit into memory. */
   async #shortenLongList(): Promise<void> {
-    const { listBytes } = this.space;
-    if (!OLD_LAYOUTS.longList.isIn(this.space)) return;
+    const { listBytes, listLimitBytes } = this.space;
+    if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;
     this.#logger.info('shortening the list of compacted revisions before the start', {
       'size-bytes': listBytes,
     });
-    await OLD_LAYOUTS.longList.repair(this.space);
+    await this.space.shortenList((LONG_LIST_FACTOR * listLimitBytes) / 2);
     await this.flush();
   }
 
@@ -478,23 +499,6 @@ export class Backend {
     await this.#store.checkComplete();
   }
 
-  /** Gives records of earlier formats their checksums; yields the size of each step. */
-  addChecksums(): AsyncGenerator<number> {
-    const database = this.#store.database;
-    const assertCurrent = (): void => {
-      this.#assertOpen();
-      if (database !== this.#store.database) throw new BackendReplacedError('backend: replaced');
-    };
-    assertCurrent();
-    const scan = (range: ScanRange) => this.scan('key', range);
-    return OLD_LAYOUTS.bareRecords.repair({
-      database,
-      queue: this.#store.queue,
-      scan,
-      assertCurrent,
-    });
-  }
-
   /**
    * Reports that the content cannot be trusted. The backend fails, and writes a note that keeps it from opening
    * again. It calls this itself for the damage that it finds.
@@ -546,7 +550,7 @@ export class Backend {
     this.#store.reopenIfDue();
     const database = this.#store.database;
     try {
-      // A merge would hide the damage of records that have no checksum of their own yet.
+      // LevelDB verifies nothing in a merge, and would drop the records of a damaged block.
       for await (const _ of this.checkTables());
       await this.space.defragment(this.#clock);
     } catch (error) {

@@ -47,19 +47,14 @@ export const localKey = (name: Buffer | string): Buffer =>
 /** The local record with the statistics of the key bucket: the number of records and their size. */
 export const LIVE_KEY = Buffer.from('live');
 
-/** The prefix of these records in early stores of 0.1.0. */
-export const OLD_LOCAL_PREFIX = 0;
-
 /** The chunks of the list of deleted revisions, see deleted-keys.ts. */
 export const DELETED_PREFIX = 12;
 
 /**
  * The local record with the number of the format, followed by the version that has written it. It has no checksum,
- * and lies with the revisions, where 0.1.0 and 0.2.0 look for it.
+ * and lies with the revisions, where every version looks for it.
  */
 export const FORMAT_KEY = localKey('format');
-/** From this format on, the metadata has a database of its own. */
-export const FIRST_SPLIT_FORMAT = 3;
 
 /** The local record that binds the checkpoint of the index to the store, see checkpoint-file.ts. */
 export const CHECKPOINT_KEY = Buffer.from('checkpoint');

@@ -4,10 +4,12 @@ import { METADATA_DIRECTORY } from '../../base/layout.js';
 import { silentLogger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { Backend } from './backend.js';
-import { FIRST_SPLIT_FORMAT, FORMAT_KEY } from './buckets.js';
+import { FORMAT_KEY } from './buckets.js';
 import { DryRunDisk } from './leveldb/dry-run.js';
 import { type CheckProgress, checkDirectory, visitTables } from './leveldb/index.js';
 import { decodeNumber } from './numbers.js';
+import { FIRST_SPLIT_FORMAT, OldStoreError } from './old-store/layout.js';
+import { readOldStore } from './old-store/read.js';
 import type { SnapshotPosition } from './scan.js';
 
 /**
@@ -35,12 +37,16 @@ export async function checkOpening(
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
 ): Promise<SnapshotPosition> {
   const dependencies = { disk: new DryRunDisk(disk), clock, logger: silentLogger };
-  const backend = await Backend.open({ path }, dependencies);
+  let backend: Backend | undefined;
   try {
+    backend = await Backend.openAsItIs({ path }, dependencies);
     await backend.visitAll('key', () => {});
     return { consistentIndex: backend.consistentIndex, term: backend.consistentTerm };
+  } catch (error) {
+    if (!(error instanceof OldStoreError)) throw error;
+    return await readOldStore(path, { ...dependencies, disk }, { take() {} });
   } finally {
     // Closing a damaged store fails too, and that error would hide the first one.
-    await backend.close().catch(() => {});
+    await backend?.close().catch(() => {});
   }
 }

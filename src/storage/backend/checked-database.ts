@@ -20,20 +20,15 @@ import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-val
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { decodeNumber } from './numbers.js';
 import { decodePurges, PURGES_KEY } from './purges.js';
-import { HEADER_BYTES, isBare, RecordChecksums, storedChecksum } from './record-checksum.js';
+import { HEADER_BYTES, RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import type { SplitDatabase } from './split-database.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
-export const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
+const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
 
 /** The exclusive or of the checksums of all records in the small buckets. */
 export const SUM_KEY = localKey('sum');
-/**
- * Exists in stores that an earlier format has written. Its value is the key from which on records of the
- * key bucket may lack their checksum; it is empty when none does.
- */
-export const BARE_FROM_KEY = localKey('bare-from');
 /**
  * The checksum and then the key of the last record that was put into the key bucket. The revisions of another
  * cluster have the same keys, but not the same values.
@@ -49,7 +44,7 @@ const SCRATCH_BYTES = knob('checked-database.SCRATCH_BYTES', 256 << 10, [50]);
 const DAMAGE_TEXT =
   /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
 
-export const isSmall = (prefix: number): boolean =>
+const isSmall = (prefix: number): boolean =>
   prefix > 0 && prefix < LOCAL_PREFIX && prefix !== KEY_PREFIX;
 
 export class CheckedDatabase implements KeyValueStore {
@@ -65,10 +60,6 @@ export class CheckedDatabase implements KeyValueStore {
   readonly #newest = Buffer.alloc(CHECKSUM_BYTES + MAX_REVISION_KEY_BYTES);
   #sum = 0;
   #countAtOpen: number | undefined;
-  /** Fixed while it is open, since a view may be older than a record's checksum. */
-  #mayHaveBare = false;
-  /** The number of records in the key bucket was kept by this format from the beginning. */
-  isCountExact = true;
 
   constructor(inner: SplitDatabase) {
     this.inner = inner;
@@ -81,9 +72,6 @@ export class CheckedDatabase implements KeyValueStore {
    * @throws BackendCorruptError
    */
   async load(markedPurges = 0): Promise<void> {
-    const bareFrom = this.getSync(BARE_FROM_KEY);
-    this.isCountExact = bareFrom === undefined;
-    this.#mayHaveBare = bareFrom !== undefined && bareFrom.length > 0;
     this.#sum = this.getSync(SUM_KEY)?.readInt32LE() ?? 0;
     this.#countAtOpen = this.#liveCount();
     let sum = 0;
@@ -120,9 +108,6 @@ export class CheckedDatabase implements KeyValueStore {
       );
     }
     if (markedPurges <= count) return;
-    if (!this.isCountExact) {
-      throw new BackendCorruptError('backend: the metadata is older than a purge of the revisions');
-    }
     // If the metadata has listed all that was purged since, the WAL can bring it up to date.
     await this.visitAll(prefixedRange('key'), () => {});
   }
@@ -132,8 +117,8 @@ export class CheckedDatabase implements KeyValueStore {
     let checksum: number | undefined;
     const range = { gte: key, lt: Buffer.concat([key, Buffer.alloc(1)]) };
     await this.inner.visitAll(range, (name, source, start, end) => {
-      const isBareValue = this.#valueStart(KEY_PREFIX, name, 0, source, start, end) === start;
-      checksum = isBareValue ? 0 : storedChecksum(source, start);
+      this.#valueStart(KEY_PREFIX, name, 0, source, start, end);
+      checksum = storedChecksum(source, start);
     });
     return checksum;
   }
@@ -146,12 +131,6 @@ export class CheckedDatabase implements KeyValueStore {
   async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
     const found = await this.#examining(this.inner.getMany(keys));
     return found.map((stored, at) => stored && this.#valueOf(keys[at] as Buffer, stored));
-  }
-
-  /** The value of a record of the key bucket, if it has no checksum. */
-  bareValue(key: Buffer): Buffer | undefined {
-    const stored = this.#stored(key);
-    return stored !== undefined && isBare(stored) ? stored : undefined;
   }
 
   #stored(key: Buffer): Buffer | undefined {
@@ -177,7 +156,6 @@ export class CheckedDatabase implements KeyValueStore {
   ): number {
     if (this.#checksums.holds(prefix, key, keyStart, source, start, end))
       return start + HEADER_BYTES;
-    if (this.#mayHaveBare && prefix === KEY_PREFIX && isBare(source, start, end)) return start;
     throw this.#examined(new RecordDamagedError(prefix, key.subarray(keyStart)));
   }
 
@@ -280,8 +258,7 @@ export class CheckedDatabase implements KeyValueStore {
     }
   }
 
-  #liveCount(): number | undefined {
-    if (!this.isCountExact) return undefined;
+  #liveCount(): number {
     return decodeNumber(this.getSync(localKey(LIVE_KEY))?.subarray(0, 8));
   }
 
@@ -323,8 +300,8 @@ export class CheckedDatabase implements KeyValueStore {
     visitor: RecordVisitor,
     needsOnlySizes: boolean,
   ): AsyncGenerator<void> {
-    // Later readings skip the ranges that this one finds empty. Only an exact count proves that they are.
-    const skipsChecksums = needsOnlySizes && bucket === 'key' && this.isCountExact;
+    // Later readings skip the ranges that this one finds empty. The count proves that they are.
+    const skipsChecksums = needsOnlySizes && bucket === 'key';
     const checked = this.#checked(BUCKET_PREFIXES[bucket], count, visitor, skipsChecksums);
     try {
       yield* visit(bucket, checked.visit, skipsChecksums);

@@ -35,8 +35,6 @@ export interface Merge {
 export interface Database extends KeyValueStore {
   /** Copies of the values of some dozen keys, read outside the main thread. */
   getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]>;
-  /** The greatest key of a range. */
-  lastKey(range: StoreRange): Promise<Buffer | undefined>;
   /** Makes everything written so far durable, so that it survives a crash of the machine. */
   sync(): Promise<void>;
   /** Size on disk. */
@@ -84,8 +82,6 @@ export interface DatabaseOptions {
   readonly tableBytes?: number;
   /** It is opened again when its manifest has grown by this much (default 256 KiB). */
   readonly manifestGrowthBytes?: number | undefined;
-  /** Whether a start cuts wide tables, see `cut-tables.ts`. */
-  readonly keepsTablesApart?: boolean;
 }
 
 export interface DatabaseDependencies {

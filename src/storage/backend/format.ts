@@ -1,17 +1,19 @@
 import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
-import type { Logger } from '../../base/logger.js';
 import { KVORUM_VERSION } from '../../base/version.js';
 import type { Disk } from '../disk.js';
 import { makeDurableDirectory } from '../make-directory.js';
 import { FORMAT_KEY, LOCAL_PREFIX } from './buckets.js';
 import { CheckedDatabase } from './checked-database.js';
+import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import type { Database } from './database.js';
 import { BackendCorruptError, BackendFormatError } from './errors.js';
-import { rangeOf } from './migrate.js';
-import { decodeNumber } from './numbers.js';
-import { OLD_LAYOUTS } from './old-layouts.js';
+import { FIRST_KEY } from './level-store.js';
+import { decodeNumber, encodeNumber } from './numbers.js';
+import { assertNotOneDatabase, OldStoreError } from './old-store/layout.js';
+import { countOnce, removeOldMetadata } from './old-store/leftovers.js';
 import { PurgeTraces } from './purges.js';
+import { RecordChecksums } from './record-checksum.js';
 import { SplitDatabase, type SplitDependencies } from './split-database.js';
 
 /**
@@ -19,12 +21,7 @@ import { SplitDatabase, type SplitDependencies } from './split-database.js';
  * in this store or in a file next to it, and say here what has changed. From its first start with the new version, a
  * member cannot go back to them: they refuse a higher number than they know. Snapshots do not contain the number,
  * because they are in etcd's format. A refusal names the first version that reads the data, so a new
- * format needs a new version (`test/package/version.test.ts`), and the old one a row in `old-layouts.ts`.
- *
- * - 0: not stored; the data of versions before this number.
- * - 1: the number itself.
- * - 2: each record has a checksum (`record-checksum.ts`).
- * - 3: all but the revisions is in a second LevelDB, which also lists deleted revisions (`split-database.ts`).
+ * format needs a new version (`test/package/version.test.ts`), and `old-store/` must learn to read the old one.
  */
 export const DATA_FORMAT = 3;
 /** The first version that reads it. */
@@ -32,40 +29,40 @@ export const FIRST_VERSION = '0.3.0';
 
 export interface FormatDependencies extends SplitDependencies {
   readonly disk: Disk;
-  readonly logger: Logger;
   /** Opens or creates the database in a directory. */
   open(path: string): Promise<Database>;
 }
 
+const LOCAL_RECORDS = { gte: Buffer.of(LOCAL_PREFIX), lt: Buffer.of(LOCAL_PREFIX + 1) };
+
 /**
- * Opens a store in this version's format, or creates it. One of an earlier format is migrated.
- * @throws BackendFormatError for a later format; no record has changed then. BackendCorruptError
+ * Opens a store in this version's format, or creates it.
+ * @throws OldStoreError or BackendFormatError for another format; no record has changed then. BackendCorruptError
  */
 export async function openInFormat(
   path: string,
-  { disk, logger, open, ...dependencies }: FormatDependencies,
+  { disk, open, ...dependencies }: FormatDependencies,
 ): Promise<CheckedDatabase> {
+  await assertNotOneDatabase(disk, path);
   const revisions = await open(path);
   let metadata: Database | undefined;
   try {
-    const format = await formatOf(path, revisions);
     const metadataPath = join(path, METADATA_DIRECTORY);
-    const { oneDatabase, bareRecords } = OLD_LAYOUTS;
-    if (oneDatabase.isIn(format)) await makeDurableDirectory(metadataPath, disk);
-    else if (!(await disk.exists(metadataPath))) {
-      throw new BackendCorruptError(`backend: ${metadataPath} is missing`);
-    }
+    const isNew = (await formatOf(path, revisions)) < DATA_FORMAT;
+    if (isNew) {
+      await revisions.visitAll({ gte: FIRST_KEY, lt: LOCAL_RECORDS.gte }, () => {
+        throw new OldStoreError(path);
+      });
+      await makeDurableDirectory(metadataPath, disk);
+    } else if (!(await disk.exists(metadataPath))) throw metadataMissing(path);
     metadata = await open(metadataPath);
-    if (oneDatabase.isIn(format)) {
-      const to = { format: DATA_FORMAT, version: FIRST_VERSION };
-      const lacksChecksums = bareRecords.isIn(format);
-      await oneDatabase.repair({ path, format, lacksChecksums, to, logger }, revisions, metadata);
-    }
+    if (isNew) await create(path, revisions, metadata);
     const purges = new PurgeTraces(disk, path);
-    const checked = new CheckedDatabase(
-      await SplitDatabase.open(revisions, metadata, { ...dependencies, purges }),
-    );
+    const split = await SplitDatabase.open(revisions, metadata, { ...dependencies, purges });
+    await countOnce(path, split, purges);
+    const checked = new CheckedDatabase(split);
     await checked.load(await purges.readMark());
+    await removeOldMetadata(split);
     return checked;
   } catch (error) {
     await Promise.allSettled([metadata?.close()]);
@@ -74,9 +71,31 @@ export async function openInFormat(
   }
 }
 
-async function formatOf(path: string, revisions: Database): Promise<number> {
+export const metadataMissing = (path: string): Error =>
+  new BackendCorruptError(`backend: ${join(path, METADATA_DIRECTORY)} is missing`);
+
+/** The format comes last, in a table of its own. After a crash before that, this is repeated. */
+async function create(path: string, revisions: Database, metadata: Database): Promise<void> {
+  await metadata.visitAll({ gte: FIRST_KEY, lt: LOCAL_RECORDS.gte }, () => {
+    throw new BackendCorruptError(`backend: the number of the format in ${path} is damaged`);
+  });
+  const format = Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(FIRST_VERSION)]);
+  for (const [database, key, value] of [
+    [metadata, LAST_KEY, new RecordChecksums().stored(LAST_KEY, NO_REVISION)],
+    [revisions, FORMAT_KEY, format],
+  ] as const) {
+    const batch = database.batch();
+    batch.put(key, value);
+    await batch.write();
+    await database.writeTables();
+    await database.sync();
+  }
+}
+
+/** 0 if none is stored. @throws BackendFormatError for a later format */
+export async function formatOf(path: string, revisions: Database): Promise<number> {
   const records: Buffer[] = [];
-  await revisions.visitAll(rangeOf(LOCAL_PREFIX), (key, source, start, end) => {
+  await revisions.visitAll(LOCAL_RECORDS, (key, source, start, end) => {
     if (FORMAT_KEY.subarray(1).equals(key)) records.push(Buffer.from(source.subarray(start, end)));
   });
   const [record] = records;

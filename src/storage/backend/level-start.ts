@@ -1,4 +1,4 @@
-/** Opens LevelDB, and first puts right what a crash, a long run or an earlier version has left in its files. */
+/** Opens LevelDB, and first puts right what a crash or a long run has left in its files. */
 import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Disk } from '../disk.js';
@@ -17,21 +17,20 @@ import { assertUnlocked, FIRST_KEY, type LevelStore, openLevel } from './level-s
 import {
   checkBeforeOpening,
   HeldLogs,
-  type KeyState,
   listLogs,
   type Manifest,
   ManifestReader,
   repairLogs,
   repairManifest,
+  replaceManifest,
   tableName,
 } from './leveldb/index.js';
-import { OLD_LAYOUTS } from './old-layouts.js';
 
-const { splitKeys, longManifest, wideTables, overlappingTables } = OLD_LAYOUTS;
-
-/** What the manual asks for. It is too little if format 2 was killed with many tables in level 0. */
-const USUAL_ROOM_MIB = 64;
-/** The directory in which new files are prepared. */
+/** LevelDB holds every table of its manifest in memory while it opens, also those that are gone. */
+export const LONG_MANIFEST_BYTES = 2 << 20;
+/** More than the manifest needs for a table of revisions. */
+const MANIFEST_BYTES_PER_TABLE = 128;
+/** The directory of the empty LevelDB in {@link whileLocked}. */
 const SCRATCH = 'rewriting';
 
 /** See `OpenDatabase`. */
@@ -50,26 +49,8 @@ export async function openLevelDatabase(
   await FrozenTables.removeLeft({ disk, path: options.path });
   await disk.removeTree(join(options.path, SCRATCH));
   await removeUnlisted(manifest);
-  // Look before LevelDB can merge anything.
-  const split = await splitKeys.find(manifest);
-  const isTidy = await tidy(manifest, options, dependencies);
-  let store = await openWithLogs(manifest, options, dependencies, split);
-  // Its logs have become tables, which may need cuts as well.
-  const isUntidy = async (): Promise<boolean> =>
-    wideTables.isIn((await manifest.read()) as Manifest) ||
-    (await overlappingTables.isIn(manifest));
-  const looks = isTidy && options.keepsTablesApart === true;
-  if (looks && (await isUntidy().catch((error: unknown) => closeAndThrow(store, error)))) {
-    await store.close();
-    await tidy(manifest, options, dependencies);
-    if (await overlappingTables.isIn(manifest)) {
-      logger.info('rewriting the overlapping tables of the store, because its disk is small', {
-        path: options.path,
-      });
-      await whileLocked(manifest, (scratch) => overlappingTables.repair(manifest, scratch));
-    }
-    store = await openLevel(options, { mustExist: true, disk });
-  }
+  await shortenLongManifest(manifest);
+  const store = await openWithLogs(manifest, options, dependencies);
   return new LevelDatabase(store, manifest, options, clock);
 }
 
@@ -88,7 +69,6 @@ async function openWithLogs(
   manifest: ManifestReader,
   options: DatabaseOptions,
   { disk, logger }: DatabaseDependencies,
-  split: readonly KeyState[],
 ): Promise<LevelStore> {
   const isNew = !(await disk.exists(join(options.path, 'CURRENT')));
   const logs = new HeldLogs(manifest);
@@ -108,59 +88,29 @@ async function openWithLogs(
       logger[level]("backend: the last records were written again from LevelDB's logs");
       await moveToTables(store, manifest);
     }
-    if (split.length > 0) {
-      await splitKeys.repair(store, manifest, split);
-      await moveToTables(store, manifest);
-    }
   } catch (error) {
-    await closeAndThrow(store, error);
+    await store.close();
+    store.rethrow(error);
   }
   return store;
 }
 
-async function closeAndThrow(store: LevelStore, error: unknown): Promise<never> {
-  await store.close();
-  return store.rethrow(error);
-}
-
-/** Shortens a long manifest, and cuts wide tables. Resolves to false if there was no room for all cuts. */
-async function tidy(
-  manifest: ManifestReader,
-  options: DatabaseOptions,
-  { logger }: DatabaseDependencies,
-): Promise<boolean> {
+/** Without hard links, the manifest grows for a whole run. */
+async function shortenLongManifest(manifest: ManifestReader): Promise<void> {
   const files = await manifest.read();
-  if (files === undefined) return true;
-  const isLong = longManifest.isIn(manifest, files);
-  const isWide = options.keepsTablesApart === true && wideTables.isIn(files);
-  if (!isLong && !isWide) return true;
-  return await whileLocked(manifest, async (scratch) => {
-    const fields = { path: manifest.path };
-    if (isLong) await longManifest.repair(manifest, (await manifest.read()) as Manifest);
-    if (!isWide) return true;
-    logger.info(
-      'cutting wide tables of the store, so that a rewrite needs little free space',
-      fields,
-    );
-    const neededBytes = await wideTables.repair(manifest, scratch);
-    if (neededBytes === 0) return true;
-    const needed = `${Math.max(USUAL_ROOM_MIB, Math.ceil(neededBytes / 2 ** 20))} MiB`;
-    logger.warn(
-      `not enough free disk space to cut the wide tables of the store: make ${needed} free, and restart the member`,
-      fields,
-    );
-    return false;
-  });
+  if (files === undefined) return;
+  const neededBytes = files.levels.flat().length * MANIFEST_BYTES_PER_TABLE;
+  if (manifest.position.validBytes <= neededBytes + LONG_MANIFEST_BYTES) return;
+  await whileLocked(manifest, async () =>
+    replaceManifest(manifest, (await manifest.read()) as Manifest),
+  );
 }
 
 /**
  * Holds the lock of a closed database. Node.js cannot lock files, so an empty LevelDB in a scratch directory takes it,
  * through a second name of the file `LOCK`.
  */
-async function whileLocked<T>(
-  { disk, path }: ManifestReader,
-  work: (scratch: string) => Promise<T>,
-): Promise<T> {
+async function whileLocked<T>({ disk, path }: ManifestReader, work: () => Promise<T>): Promise<T> {
   const release = await reserveDirectory(path);
   if (release === undefined)
     throw new BackendLockedError(`backend: ${path} is in use by this process`);
@@ -170,7 +120,7 @@ async function whileLocked<T>(
     // Without links, the lock keeps out only those that do the same work.
     await disk.link(join(path, 'LOCK'), join(scratch, 'LOCK')).catch(() => {});
     const holder = await openLevel({ path: scratch, cacheSizeBytes: 0 }, { disk });
-    return await work(scratch).finally(() => holder.close().then(() => disk.removeTree(scratch)));
+    return await work().finally(() => holder.close().then(() => disk.removeTree(scratch)));
   } finally {
     release();
   }

@@ -88,7 +88,7 @@ export async function openLevel(
  * iterator of its binding holds such a snapshot until it is closed. So this one is created from a snapshot that ends at
  * once: what it reads does not need it, because an iterator keeps the files that existed when it was created.
  */
-export function openView(store: LevelStore, range: StoreRange, reverse = false): StoreView {
+export function openView(store: LevelStore, range: StoreRange): StoreView {
   const snapshot = store.snapshot();
   try {
     // The binding would refuse to read after the snapshot has been closed, if these methods counted its users.
@@ -96,7 +96,7 @@ export function openView(store: LevelStore, range: StoreRange, reverse = false):
       ref: { value() {} },
       unref: { value() {} },
     });
-    const options = { ...range, reverse, highWaterMarkBytes: BATCH_BYTES.value };
+    const options = { ...range, highWaterMarkBytes: BATCH_BYTES.value };
     return store.iterator({ ...options, snapshot: uncounted });
   } finally {
     // This releases LevelDB's snapshot before it returns.

@@ -76,7 +76,7 @@ export function commitLimitsOf({
   };
 }
 
-/** @throws BackendLockedError, BackendFormatError, BackendCorruptError */
+/** @throws OldStoreError, BackendLockedError, BackendFormatError, BackendCorruptError */
 export async function openDatabase(
   options: BackendOptions,
   dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
@@ -92,7 +92,6 @@ export async function openDatabase(
           cacheSizeBytes,
           memtableBytes: MEMTABLE_BYTES.value,
           manifestGrowthBytes,
-          keepsTablesApart: true,
         }
       : {
           path: directory,
@@ -181,8 +180,7 @@ export class OpenStore {
 
   /** Counts the records of the key bucket, unless that has passed before. */
   async checkComplete(): Promise<void> {
-    const { database } = this;
-    if (!database.isCountExact || this.#isCounted) return;
+    if (this.#isCounted) return;
     await this.views.checkComplete();
     this.#isCounted = true;
   }

@@ -1,7 +1,6 @@
 /**
  * A purge changes both databases, so it leaves a trace in each. A start can then see, without reading all
- * records, that one of them has gone back to before a purge. Early 0.3.0 ignores both traces, and a
- * missing one only proves less.
+ * records, that one of them has gone back to before a purge. A missing trace only proves less.
  *
  * - A **record** in the metadata counts the purges, and names a key of each of the last two. Those keys
  *   are listed as deleted or gone. If one can be read, the revisions have lost a purge.

@@ -5,10 +5,7 @@
 import { crc32c, viewOf } from '../../base/crc32c.js';
 
 export const HEADER_BYTES = 5;
-/** Differs in every bit from {@link BARE_MARKER}. */
 const MARKER = 0xf5;
-/** Before format 2, each value of the key bucket began with this: the tag of protobuf's first field. */
-const BARE_MARKER = 0x0a;
 
 /** Computes and verifies checksums. It keeps its view of a buffer, since most have many records. */
 export class RecordChecksums {
@@ -61,7 +58,3 @@ export const storedChecksum = (source: Buffer, start = 0): number => source.read
 
 export const hasChecksum = (source: Uint8Array, start = 0, end = source.length): boolean =>
   start < end && source[start] === MARKER;
-
-/** Whether a value of the key bucket was written before there were checksums. A restore writes an empty one. */
-export const isBare = (source: Uint8Array, start = 0, end = source.length): boolean =>
-  start === end || source[start] === BARE_MARKER;

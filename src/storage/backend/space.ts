@@ -15,12 +15,13 @@ import {
 } from './defragment.js';
 import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
-import { OLD_LAYOUTS } from './old-layouts.js';
 import type { SplitDatabase } from './split-database.js';
 
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
 export const TOLERATED_LIST_TABLE_BYTES = knob('space.TOLERATED_LIST_TABLE_BYTES', 8 << 20, [1000]);
+/** A start shortens a list of deleted records that has this many times its limit. */
+export const LONG_LIST_FACTOR = 8;
 /** Enough for the sweep of a few million records. */
 const READER_PATIENCE_MS = 120_000;
 const READER_CHECK_MS = 100;
@@ -110,7 +111,7 @@ export class KeyBucketSpace {
   async rewrite(region: StoreRange): Promise<number> {
     const database = this.#database();
     await this.#backend.flush();
-    // A merge would hide the damage of records that have no checksum of their own yet.
+    // LevelDB verifies nothing in a merge, and would drop the records of a damaged block.
     for await (const _ of this.#backend.checkTables(region));
     return await this.#rewriteAlone(database, region);
   }
@@ -138,7 +139,6 @@ export class KeyBucketSpace {
     const regions = await regionsOf(database);
     const steps: (() => Promise<unknown>)[] = [
       ...regions.map((region) => () => this.#rewriteAlone(database, region)),
-      () => OLD_LAYOUTS.oldMetadata.repair(database),
       () => rewriteMetadata(database),
     ];
     const bytesPerRegion = this.liveBytes / Math.max(1, regions.length);
@@ -175,7 +175,7 @@ export class KeyBucketSpace {
   }
 
   /**
-   * Frees the space of metadata: the originals that a migration has copied, and the parts of the list that are gone.
+   * Frees the space of those parts of the list that are gone.
    * @throws NoRoomError
    */
   async freeMetadata(): Promise<void> {
@@ -184,7 +184,6 @@ export class KeyBucketSpace {
     if (listTableBytes > 2 * this.listBytes + TOLERATED_LIST_TABLE_BYTES.value) {
       await rewriteMetadata(database, DELETED_KEYS);
     }
-    await OLD_LAYOUTS.oldMetadata.repair(database);
   }
 }
 

@@ -352,24 +352,6 @@ export class SplitDatabase implements KeyValueStore {
     this.#merges++;
   }
 
-  /**
-   * Replaces values of neighbouring revisions, in a table of their own as in {@link rewrite}. No purge comes between
-   * `choose` and the write. Resolves to whether it has chosen any.
-   */
-  putApart(choose: () => readonly (readonly [key: Buffer, value: Buffer])[]): Promise<boolean> {
-    return this.#alone(async () => {
-      const pairs = choose();
-      if (pairs.length === 0) return false;
-      await this.revisions.writeTables();
-      const batch = this.revisions.batch();
-      for (const [key, value] of pairs) batch.put(key, value);
-      this.#hasUnsyncedRevisions = true;
-      await this.#orFail(() => batch.write());
-      await this.#orFail(() => this.revisions.writeTables());
-      return true;
-    });
-  }
-
   /** See {@link Database.reopen}. No batch may be in progress. */
   reopen(part: Database): Promise<void> {
     return this.#alone(() => part.reopen((cause) => this.#fail(cause)));

@@ -8,13 +8,12 @@ import {
   type BucketName,
   CONSISTENT_INDEX_KEY,
   DELETED_PREFIX,
-  FIRST_SPLIT_FORMAT,
   FORMAT_KEY,
   LIVE_KEY,
   localKey,
   TERM_KEY,
 } from './buckets.js';
-import { BARE_FROM_KEY, CHECKSUM_BYTES, NEWEST_KEY, SUM_KEY } from './checked-database.js';
+import { CHECKSUM_BYTES, NEWEST_KEY, SUM_KEY } from './checked-database.js';
 import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import { type DatabaseDependencies, hasDatabases } from './database.js';
 import { DeletedKeys } from './deleted-keys.js';
@@ -22,14 +21,9 @@ import { BackendFormatError } from './errors.js';
 import { DATA_FORMAT } from './format.js';
 import { DatabaseRemains, type FoundWrite } from './leveldb/remains.js';
 import { decodeNumber } from './numbers.js';
+import { BARE_FROM_KEY, FIRST_SPLIT_FORMAT, isBare } from './old-store/layout.js';
 import { decodePurges, PURGES_KEY, PurgeTraces } from './purges.js';
-import {
-  HEADER_BYTES,
-  hasChecksum,
-  isBare,
-  RecordChecksums,
-  storedChecksum,
-} from './record-checksum.js';
+import { HEADER_BYTES, hasChecksum, RecordChecksums, storedChecksum } from './record-checksum.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
 const metaKey = (key: Buffer): Buffer => Buffer.concat([Buffer.from([BUCKET_PREFIXES.meta]), key]);

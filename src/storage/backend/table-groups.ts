@@ -2,10 +2,7 @@
  * Tables whose keys overlap, directly or through others. LevelDB merges only within such a group, and keeps all
  * its input until the end. So the size of a group is the most free space that a merge in it can need.
  */
-import { MAX_TABLE_BYTES, type Table } from './database.js';
-
-/** A start cuts the tables of a larger group. */
-export const MAX_GROUP_BYTES = 3 * MAX_TABLE_BYTES;
+import type { Table } from './database.js';
 
 export interface TableGroup<T extends Table = Table> extends Table {
   /** By their first keys. */

@@ -157,7 +157,7 @@ export class Views {
         if (error !== null) return reject(error);
         const { liveRecords } = queue.flushed;
         const checkCount = (count: number): void => {
-          if (!database.isCountExact || count === liveRecords) return;
+          if (count === liveRecords) return;
           const damage = new RecordCountError(count, liveRecords);
           database.onDamage(damage);
           throw damage;

@@ -15,7 +15,6 @@ import {
 } from './buckets.js';
 import type { KeyValueStore } from './key-value-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
-import { OLD_LAYOUTS } from './old-layouts.js';
 import type { BufferedRecord } from './packed-records.js';
 import { PrefixedKeys } from './scan.js';
 import type { RecordRun, Slice, StorePosition } from './write-buffer.js';
@@ -75,8 +74,6 @@ export class WriteQueue {
   #liveRecords: number;
   #liveBytes: number;
   #flushed: StorePosition;
-  /** The statistics are still stored under the key of early builds of 0.1.0. */
-  #hasOldLive = false;
   /** An entry is being applied. Its records may only be written together with its position. */
   #isEntryOpen = false;
   /** Callbacks that wait until an entry is applied that takes several turns. */
@@ -107,9 +104,7 @@ export class WriteQueue {
 
   #load(database: Writable): StorePosition {
     const read = (prefix: number, key: Buffer) => database.getSync(this.#prefixed.of(prefix, key));
-    const old = OLD_LAYOUTS.oldStatistics.find(database);
-    this.#hasOldLive = old !== undefined;
-    const live = read(LOCAL_PREFIX, LIVE_KEY) ?? old;
+    const live = read(LOCAL_PREFIX, LIVE_KEY);
     return {
       index: decodeNumber(read(META_PREFIX, CONSISTENT_INDEX_KEY)),
       term: decodeNumber(read(META_PREFIX, TERM_KEY)),
@@ -413,8 +408,6 @@ export class WriteQueue {
     if (liveBytes !== this.#flushed.liveBytes || liveRecords !== this.#flushed.liveRecords) {
       const live = Buffer.concat([encodeNumber(liveRecords), encodeNumber(liveBytes)]);
       batch.put(this.#prefixed.of(LOCAL_PREFIX, LIVE_KEY), live);
-      if (this.#hasOldLive) OLD_LAYOUTS.oldStatistics.repair(batch);
-      this.#hasOldLive = false;
     }
     const { clock, onBatchWritten } = this.#dependencies;
     const startMs = clock.nowMs();

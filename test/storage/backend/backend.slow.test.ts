@@ -6,12 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { Level } from 'level';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import {
-  BUCKET_PREFIXES,
-  FORMAT_KEY,
-  LOCAL_PREFIX,
-  localKey,
-} from '../../../src/storage/backend/buckets.js';
+import { BUCKET_PREFIXES, FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
 import { DATA_FORMAT, FIRST_VERSION } from '../../../src/storage/backend/format.js';
 import type { BackendOptions, BucketName } from '../../../src/storage/backend/index.js';
 import {
@@ -22,14 +17,12 @@ import {
 } from '../../../src/storage/backend/index.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { decodeNumber, encodeNumber } from '../../../src/storage/backend/numbers.js';
-import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { BackendView } from '../../../src/storage/backend/scan.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
 import { sized } from '../../support/size.js';
-import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger };
@@ -320,37 +313,6 @@ describe('sizes', () => {
     backend.closeEntry(1, 1);
     await backend.sync();
     assert.equal(backend.sizeInUseBytes(), 18);
-  });
-
-  it('are taken over from where an earlier version kept them, below all keys', async (test) => {
-    const { path, backend } = await openStore(test);
-    for (let index = 1; index <= 10; index++) applyEntry(backend, index);
-    const inUse = backend.sizeInUseBytes();
-    await backend.close();
-    const place = (prefix: number): Buffer => Buffer.concat([Buffer.from([prefix]), bytes('live')]);
-    await toFormat2(path);
-    const old = await openLevel({ path, cacheSizeBytes: 1 << 20 });
-    for (const [key, value] of await old.iterator().all()) {
-      const isLater = ['format', 'sum'].some((name) => key.equals(localKey(name)));
-      await (isLater ? old.del(key) : old.put(key, value.subarray(HEADER_BYTES)));
-    }
-    const figures = await old.get(place(LOCAL_PREFIX));
-    assert.ok(figures !== undefined && inUse > 0);
-    await old.batch().put(place(0), figures).del(place(LOCAL_PREFIX)).write();
-    await old.close();
-
-    const again = await openAt(path);
-    assert.equal(again.sizeInUseBytes(), inUse);
-    for (let index = 11; index <= 13; index++) applyEntry(again, index);
-    const grown = again.sizeInUseBytes();
-    assert.notEqual(grown, inUse);
-    await again.close();
-    const now = await openLevel({ path: join(path, 'metadata'), cacheSizeBytes: 1 << 20 });
-    assert.equal(await now.get(place(0)), undefined);
-    await now.close();
-    const last = await openAt(path);
-    assert.equal(last.sizeInUseBytes(), grown);
-    await last.close();
   });
 
   it('compaction goes on beside reads and writes', async (test) => {

@@ -6,7 +6,6 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/index.js';
 import { BUCKET_PREFIXES, FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
-import { BARE_FROM_KEY } from '../../../src/storage/backend/checked-database.js';
 import { LAST_KEY } from '../../../src/storage/backend/commit-records.js';
 import {
   Backend,
@@ -16,7 +15,6 @@ import {
 } from '../../../src/storage/backend/index.js';
 import { type LevelStore, openLevel } from '../../../src/storage/backend/level-store.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
-import { hasChecksum, RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { temporaryDirectory } from '../../support/directories.js';
 
 const open = (path: string) => Backend.open({ path }, { clock: systemClock, logger: silentLogger });
@@ -125,48 +123,4 @@ test('a store does not open with a changed or vanished user, lease or format', a
   }
   const withoutFormat = await changedStore(context, (store) => store.del(FORMAT_KEY));
   await assert.rejects(open(withoutFormat), BackendCorruptError);
-});
-
-test('records of format 1 are read, and get their checksums across restarts and beside removals', async (context) => {
-  const path = join(temporaryDirectory(context), 'store');
-  const revisions = Array.from({ length: 2500 }, (_, at) => at + 1);
-  await behindItsBack(path, async (store) => {
-    const batch = store
-      .batch()
-      .put(FORMAT_KEY, encodeNumber(1))
-      .put(stored('authUsers', USER), Buffer.from('reader'));
-    for (const revision of revisions)
-      batch.put(stored('key', encodeNumber(revision)), recordOf(revision));
-    await batch.write();
-  });
-  const first = await open(path);
-  assert.equal(first.getSync('authUsers', USER)?.toString(), 'reader');
-  first.put('key', encodeNumber(2501), recordOf(2501));
-  await first.addChecksums().next();
-  await first.close();
-  // A kill keeps the rewritten records, and loses the note of how far they reach.
-  await behindItsBack(join(path, 'metadata'), (store) =>
-    store.put(BARE_FROM_KEY, new RecordChecksums().stored(BARE_FROM_KEY, Buffer.alloc(1))),
-  );
-  const second = await open(path);
-  const step = second.addChecksums().next();
-  second.delete('key', encodeNumber(1500));
-  await step;
-  await drain(second.addChecksums());
-  const values = (await recordsOf(await second.freeze(), 'key')).map(([, value]) => value);
-  await second.defragment();
-  await second.close();
-  assert.deepEqual(
-    values,
-    [...revisions, 2501].filter((revision) => revision !== 1500).map(recordOf),
-  );
-  const range = { gte: stored('key', encodeNumber(0)), lt: stored('lease', Buffer.alloc(0)) };
-  const raw = await behindItsBack(path, (store) => store.values(range).all());
-  assert.deepEqual(
-    raw.filter((value) => !hasChecksum(value)),
-    [],
-  );
-  // From now on, one without a checksum is damage.
-  await behindItsBack(path, (store) => store.put(SECOND, recordOf(2)));
-  await assertFinds(path, (backend) => backend.getSync('key', encodeNumber(2)));
 });

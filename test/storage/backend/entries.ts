@@ -15,8 +15,9 @@ export function revisionKey(main: number, sub: number): Buffer {
   return key;
 }
 
+/** Like a real record, it begins with the tag of protobuf's first field. */
 export function valueAt(index: number, sub: number): Buffer {
-  return Buffer.alloc(20 + ((index * 37 + sub * 11) % 400), index);
+  return Buffer.alloc(20 + ((index * 37 + sub * 11) % 400), index).fill(0x0a, 0, 1);
 }
 
 /** Applies an entry that is known by its index alone: a few records, a counter, index and term. */

@@ -267,7 +267,7 @@ it('on a full disk, tables of interrupted merges are removed before LevelDB writ
   assert.equal((await scannedContent(backend)).get('key')?.length, 5000);
 });
 
-it('a store in which earlier versions have left such records keeps them deleted', async (test) => {
+it('an old store with such records keeps them deleted', async (test) => {
   const path = join(temporaryDirectory(test), 'backend');
   const store = await openLevel({ path, cacheSizeBytes: 1 << 20 });
   const keys = Array.from({ length: 6000 }, (_, number) =>
@@ -290,13 +290,6 @@ it('a store in which earlier versions have left such records keeps them deleted'
   await store.close();
   const split = await keysInTwoTables(path);
   assert.ok(split.length > 0);
-  await (await openAt(path)).close();
-  // A merge that ends inside of a table, as LevelDB's own ones do.
-  const merging = await openLevel({ path, cacheSizeBytes: 1 << 20 });
-  const end = keys[keys.findIndex((key) => key.toString('hex') === split[0]) - 1] as Buffer;
-  await merging.batch().del(FIRST_KEY).del(end).write();
-  await merging.compactRange(FIRST_KEY, end);
-  await merging.close();
   const backend = await openAt(path);
   test.after(() => backend.close());
   for await (const batch of backend.scan('key')) assert.deepEqual(batch, []);

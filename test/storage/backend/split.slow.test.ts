@@ -1,4 +1,4 @@
-/** The revisions and the metadata: what LevelDB merges, what a kill leaves, and the migration. */
+/** The revisions and the metadata: what LevelDB merges, and what a kill leaves. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -7,21 +7,16 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DELETED_PREFIX } from '../../../src/storage/backend/buckets.js';
-import { openInFormat } from '../../../src/storage/backend/format.js';
 import { Backend, checkStore } from '../../../src/storage/backend/index.js';
-import { openLevelDatabase } from '../../../src/storage/backend/level-start.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
-import { removeOldMetadata } from '../../../src/storage/backend/old-metadata.js';
-import { commitLimitsOf } from '../../../src/storage/backend/open-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
-import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
-import { loggerInto, usedBytesOf } from './volume.js';
+import { usedBytesOf } from './volume.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
 const open = (path: string) => Backend.open({ path }, dependencies);
@@ -297,78 +292,18 @@ test('a store does not open without its metadata, or a part of its deleted keys'
   await assert.rejects(open(path), { name: 'BackendCorruptError', message: /compacted revisions/ });
 });
 
-/** A store of format 2, whose tables reach from the revisions to the records on both sides. */
-async function earlierStore(context: TestContext): Promise<string> {
+test('a salvage copies a store into tables that do not overlap, whatever their levels', async (context) => {
   const path = newPath(context);
   const backend = await open(path);
-  for (let index = 1; index <= 300; index++) applyEntry(backend, index);
+  await fill(backend, 300);
+  await backend.writeTables();
+  await backend.space.rewrite((await backend.space.regions())[1] ?? assert.fail());
   await backend.close();
-  await toFormat2(path);
-  const store = await openLevel({ path, cacheSizeBytes: 0 });
-  await store.compactRange(Buffer.from([0]), Buffer.from([0xff])).finally(() => store.close());
-  return path;
-}
-
-test('a migration says once that there is no way back, and a new store says nothing', async (context) => {
-  const lines: string[] = [];
-  const earlier = await earlierStore(context);
-  for (const path of [earlier, earlier, newPath(context)]) {
-    await (await Backend.open({ path }, { ...dependencies, logger: loggerInto(lines) })).close();
-  }
-  const told = lines.filter((line) => line.startsWith('migrating'));
-  assert.equal(told.length, 1);
-  assert.match(told[0] as string, /data format 3: from now on, versions before 0.3.0 refuse it/);
-});
-
-test('after a migration, LevelDB merges no new table', async (context) => {
-  const path = await earlierStore(context);
-  const backend = await open(path);
-  context.after(() => backend.close());
-  await Promise.all([backend.space.freeMetadata(), fill(backend, 100)]);
-  assert.equal(await mixedTables(path), 0);
-  const before = mergedBytes(path);
-  await backend.space.freeMetadata();
-  await fill(backend, 800);
-  assert.equal(mergedBytes(path), before);
-});
-
-test('a migration can end before each of its writes', async (context) => {
-  const original = await earlierStore(context);
-  let writes = 0;
-  for (let isDone = false; !isDone; writes++) {
-    const path = killedCopy(context, original);
-    let left = writes;
-    const step = <T>(run: () => Promise<T>): Promise<T> =>
-      left-- > 0 ? run() : Promise.reject(new Error('killed'));
-    const openPart = async (directory: string) => {
-      const part = await openLevelDatabase(
-        { path: directory, cacheSizeBytes: 0, keepsTablesApart: directory === path },
-        dependencies,
-      );
-      const [batch, beginMerge] = [part.batch.bind(part), part.beginMerge.bind(part)];
-      part.beginMerge = (range) => step(() => beginMerge(range));
-      part.batch = () => {
-        const inner = batch();
-        return { ...inner, write: () => step(inner.write) };
-      };
-      return part;
-    };
-    isDone = await openInFormat(path, {
-      ...dependencies,
-      limits: commitLimitsOf({ path }),
-      open: openPart,
-    })
-      .then((database) => removeOldMetadata(database.inner).finally(() => database.close()))
-      .then(
-        () => true,
-        (error) => (error.message === 'killed' ? false : Promise.reject(error)),
-      );
-    const backend = await open(path);
-    await backend.space.freeMetadata();
-    assert.equal(backend.consistentIndex, 300);
-    assert.equal(await findInconsistency(backend), undefined);
-    await backend.close();
-    assert.equal(await mixedTables(path), 0, `after ${writes} writes`);
-  }
-  assert.ok(writes > 10, `${writes}`);
+  const copy = await open(newPath(context));
+  context.after(() => copy.close());
+  await new StoreRemains(path, true, dependencies).read(copy);
+  await copy.space.writeTables();
+  const overlaps = (await copy.space.regions()).map(({ hasOverlap }) => hasOverlap);
+  assert.deepEqual(new Set(overlaps), new Set([false]));
+  assert.equal(mergedBytes(copy.path), 0);
 });

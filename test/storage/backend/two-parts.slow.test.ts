@@ -19,7 +19,6 @@ import { PURGES_KEY } from '../../../src/storage/backend/purges.js';
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
-import { toFormat2 } from './earlier-format.js';
 import { revisionKey } from './entries.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
@@ -178,10 +177,4 @@ test('a dry run ends like a start, whichever file is lost or truncated', async (
     'opens at 15',
     'opens at 20',
   ]);
-});
-
-test('a dry run migrates a store of an earlier format only in memory', async (t) => {
-  const path = await storeAfter(t, undefined, put(10));
-  await toFormat2(path);
-  assert.equal(await opened(path), 'opens at 10');
 });

@@ -1,15 +1,10 @@
 /** The phases that power failures are aimed at, and the evidence that a failure has hit one. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { cpSync, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClassicLevel } from 'classic-level';
-import { backendDirectory, METADATA_DIRECTORY } from '../../../src/base/layout.js';
+import { backendDirectory } from '../../../src/base/layout.js';
 import { Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
-import { FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
-import { DATA_FORMAT } from '../../../src/storage/backend/format.js';
-import { decodeNumber } from '../../../src/storage/backend/numbers.js';
-import { removeDirectory } from '../../support/directories.js';
 import type { GrpcCallOptions } from '../../support/grpc.js';
 import { until, waitUntil } from '../../support/wait.js';
 import type { PoweredMachine } from './machine.js';
@@ -64,12 +59,9 @@ export const PHASES = {
   },
   'migration of the format': {
     isInStart: true,
-    windowMs: 30,
-    begin: (machine) => {
-      const metadata = join(backendDirectory(machine.dataDirectory), METADATA_DIRECTORY);
-      return untilInStart(machine, () => existsSync(metadata) && machine.hasOpenData());
-    },
-    wasHit: async (machine) => (await storedFormat(machine)) < DATA_FORMAT,
+    windowMs: 200,
+    begin: (machine) => untilInStart(machine, () => isMigrating(machine) && machine.hasOpenData()),
+    wasHit: isMigrating,
   },
   defragmentation: {
     isInStart: false,
@@ -137,18 +129,6 @@ async function fillDisk(machine: PoweredMachine): Promise<void> {
   });
 }
 
-/** Reads a copy, because LevelDB recovers what it opens, and that is left to the member. */
-async function storedFormat({ dataDirectory, disk }: PoweredMachine): Promise<number> {
-  const copy = `${disk.mountPoint}-backend`;
-  cpSync(backendDirectory(dataDirectory), copy, { recursive: true });
-  const level = new ClassicLevel<Buffer, Buffer>(copy, {
-    keyEncoding: 'buffer',
-    valueEncoding: 'buffer',
-  });
-  try {
-    return decodeNumber((await level.get(FORMAT_KEY))?.subarray(0, 8));
-  } finally {
-    await level.close();
-    removeDirectory(copy);
-  }
+function isMigrating({ dataDirectory }: PoweredMachine): boolean {
+  return existsSync(`${backendDirectory(dataDirectory)}.migration-lock`);
 }

@@ -18,7 +18,6 @@ export interface Scenario {
 const OLD_DATA: readonly PhaseName[] = [
   'migration of the format',
   'migration of the format',
-  // It completes the migration, as src/storage/backend/old-metadata.ts describes.
   'defragmentation',
 ];
 

@@ -9,7 +9,7 @@ const MAX_BYTES_PER_MS = 8000;
 const SOON_MS = 60_000;
 
 export interface ScrubDependencies {
-  readonly backend: Pick<Backend, 'checkTables' | 'addChecksums'>;
+  readonly backend: Pick<Backend, 'checkTables'>;
   readonly scope: Scope;
   readonly logger: Logger;
 }
@@ -62,8 +62,6 @@ export class Scrub {
       await this.#pause((checkedBytes - doneBytes) / MAX_BYTES_PER_MS);
       doneBytes = checkedBytes;
     }
-    for await (const sizeBytes of backend.addChecksums())
-      await this.#pause(sizeBytes / MAX_BYTES_PER_MS);
     this.progress = 1;
     this.completedPasses++;
     this.failure = undefined;

@@ -23,8 +23,12 @@ export class DryRunDisk implements DatabaseDisk {
   readonly #sizes = new Map<string, number>();
   readonly #gone = new Set<string>();
 
-  constructor(disk: Disk) {
+  /** Awaited between the steps of a visit. */
+  readonly pause: (() => Promise<void>) | undefined;
+
+  constructor(disk: Disk, pause?: () => Promise<void>) {
     this.#disk = disk;
+    this.pause = pause;
   }
 
   readonly openDatabase = ({ path }: DatabaseOptions): Promise<Database> =>
@@ -107,8 +111,9 @@ const unsupported = (): never => {
   throw new BackendError('backend: a dry run can only open a store and visit its records');
 };
 
-/** What LevelDB would find in its files. Writes, such as those of a migration, stay in memory. */
+/** What LevelDB would find in its files. Writes stay in memory. */
 class DryRunDatabase implements Database {
+  readonly #disk: DryRunDisk;
   readonly #manifest: ManifestReader;
   /**
    * By latin1 key: the records of the logs, which replace those of the tables, and all records outside the key
@@ -120,7 +125,8 @@ class DryRunDatabase implements Database {
   readonly beginMerge = unsupported;
   readonly freeze = unsupported;
 
-  private constructor(manifest: ManifestReader) {
+  private constructor(disk: DryRunDisk, manifest: ManifestReader) {
+    this.#disk = disk;
     this.#manifest = manifest;
   }
 
@@ -129,7 +135,7 @@ class DryRunDatabase implements Database {
     const manifest = new ManifestReader(disk, path);
     await repairManifest(manifest, silentLogger);
     await repairLogs(manifest, silentLogger);
-    const database = new DryRunDatabase(manifest);
+    const database = new DryRunDatabase(disk, manifest);
     const files = await manifest.read();
     if (files === undefined) return database;
     await refuseLikeLevelDb(manifest, files);
@@ -163,7 +169,8 @@ class DryRunDatabase implements Database {
 
   async #visitTables({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
     const bounds = { from: gte, below: lt };
-    for await (const _ of walkTables(this.#manifest, bounds, new NewestRecords(visit)));
+    for await (const _ of walkTables(this.#manifest, bounds, new NewestRecords(visit)))
+      await this.#disk.pause?.();
   }
 
   getSync(key: Buffer): Buffer | undefined {
@@ -205,15 +212,6 @@ class DryRunDatabase implements Database {
       if (!visitUpTo(key)) visit(key, source, start, end);
     });
     visitUpTo();
-  }
-
-  async lastKey(range: StoreRange): Promise<Buffer | undefined> {
-    let last: string | undefined;
-    await this.visitAll(range, (key) => {
-      last = key.toString('latin1');
-    });
-    if (last === undefined) return undefined;
-    return Buffer.concat([range.gte.subarray(0, 1), Buffer.from(last, 'latin1')]);
   }
 
   batch(): StoreBatch {

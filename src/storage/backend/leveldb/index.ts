@@ -20,10 +20,8 @@ export { compareKeys, isDeletion, userKeyLength, userKeyOf } from './internal-ke
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
-export { manifestFiles, replaceManifest, unusedNumber } from './manifest-writer.js';
-export { type KeyState, splitKeys, writeAgain } from './split-keys.js';
+export { manifestFiles, replaceManifest } from './manifest-writer.js';
 export type { BlockEntries } from './table-block.js';
-export { type BuiltTable, TableBuilder } from './table-builder.js';
 export {
   type CheckProgress,
   checkBeforeOpening,

@@ -18,7 +18,7 @@ export function manifestFiles(files: Manifest): [string, Buffer][] {
 }
 
 /** A number above those of all files of a closed database. */
-export async function unusedNumber(manifest: ManifestReader): Promise<number> {
+async function unusedNumber(manifest: ManifestReader): Promise<number> {
   const { logNumber = 0 } = (await manifest.read()) ?? {};
   const names = await manifest.disk.readDirectory(manifest.path);
   const numberOf = (name: string): number => Number(/^(?:MANIFEST-)?(\d+)/.exec(name)?.[1] ?? 0);

@@ -46,7 +46,9 @@ export class DatabaseRemains {
   async *writes(): AsyncGenerator<readonly FoundWrite[]> {
     const [disk, path] = [this.#disk, this.#path];
     const manifest = await new ManifestReader(disk, path).read().catch(() => undefined);
-    const listed = manifest?.levels.flat().map(tableName) ?? [];
+    // A copy that gets its records in ascending order has no overlapping tables.
+    const tables = manifest?.levels.flat().sort((a, b) => Buffer.compare(a.firstKey, b.firstKey));
+    const listed = tables?.map(tableName) ?? [];
     const others = this.#isStrict ? [] : await disk.readDirectory(path);
     for (const name of new Set([...listed, ...others.filter((each) => each.endsWith('.ldb'))])) {
       yield* this.#guarded(name, this.#ofTable(name));

@@ -1,0 +1,51 @@
+/**
+ * This directory has all that kvorum knows of the data formats before today's.
+ *
+ * | format | written by | layout |
+ * |---|---|---|
+ * | 0 | early 0.1.0 | One LevelDB. Records are bare, and their count is an estimate or missing |
+ * | 1 | 0.1.0 | The same, with the number of the format |
+ * | 2 | late 0.1.0, 0.2.0 | One LevelDB. Each record has a checksum |
+ *
+ * Such a store is copied into a new one (`migrate.ts`). Up to 0.6.0, a store was migrated in place and while it was
+ * in use. That can have left work behind in a store of format 2 or 3 (`leftovers.ts`).
+ */
+import { join } from 'node:path';
+import { METADATA_DIRECTORY } from '../../../base/layout.js';
+import type { Disk } from '../../disk.js';
+import { localKey } from '../buckets.js';
+import { BackendError } from '../errors.js';
+
+export const FIRST_FORMAT_WITH_CHECKSUMS = 2;
+/** From this format on, the metadata has a database of its own. */
+export const FIRST_SPLIT_FORMAT = 3;
+/**
+ * Exists in a store that was migrated in place from format 0 or 1, whose count is therefore not exact. Its value
+ * is the key from which on revisions are still bare; it is empty when none is.
+ */
+export const BARE_FROM_KEY = localKey('bare-from');
+/** The tag of protobuf's first field. It differs in every bit from the marker of a checksum. */
+const BARE_MARKER = 0x0a;
+
+/** Whether a value of the key bucket was written before there were checksums. A restore writes an empty one. */
+export const isBare = (source: Uint8Array, start = 0, end = source.length): boolean =>
+  start === end || source[start] === BARE_MARKER;
+
+/** The store must be migrated before it can be opened. */
+export class OldStoreError extends BackendError {
+  override readonly name = 'OldStoreError';
+
+  constructor(path: string) {
+    super(`backend: ${path} has an earlier data format`);
+  }
+}
+
+/**
+ * Call it before LevelDB opens the directory. Early 0.1.0 has left versions of one key in two tables of a level. If
+ * LevelDB merges only the first of them, the older version is back.
+ * @throws OldStoreError
+ */
+export async function assertNotOneDatabase(disk: Disk, path: string): Promise<void> {
+  if (await disk.exists(join(path, METADATA_DIRECTORY))) return;
+  if (await disk.exists(join(path, 'CURRENT'))) throw new OldStoreError(path);
+}
