@@ -11,7 +11,7 @@ import { HEADER_BYTES, RecordChecksums, storedChecksum } from './record-checksum
 
 /** The greatest key of the key bucket, with its prefix. Later ones are not part of the store. */
 export const LAST_KEY = localKey('last');
-export const DELETED_SUM_KEY = localKey('deleted');
+const DELETED_SUM_KEY = localKey('deleted');
 /** The last key of a store without revisions. */
 export const NO_REVISION = Buffer.from([BUCKET_PREFIXES.key]);
 

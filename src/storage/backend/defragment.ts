@@ -35,7 +35,7 @@ export interface Region extends StoreRange {
   readonly hasOverlap: boolean;
 }
 
-export const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
+const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
 
 const reachesInto = ({ firstKey, lastKey }: TableGroup, { gte, lt }: StoreRange): boolean =>
   firstKey.compare(lt) <= 0 && lastKey.compare(gte) >= 0;

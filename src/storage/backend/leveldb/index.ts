@@ -16,12 +16,11 @@
  */
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
 export { HeldLogs } from './held-logs.js';
-export { compareKeys, isDeletion, userKeyLength, userKeyOf } from './internal-key.js';
+export { compareKeys, userKeyOf } from './internal-key.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
 export { manifestFiles, replaceManifest } from './manifest-writer.js';
-export type { BlockEntries } from './table-block.js';
 export {
   type CheckProgress,
   checkBeforeOpening,
@@ -33,4 +32,4 @@ export {
 } from './table-check.js';
 export { tableName } from './table-cursor.js';
 export { NewestRecords, type RecordVisitor, visitTables } from './table-scan.js';
-export { type EntrySink, walkTables } from './table-walk.js';
+export { walkTables } from './table-walk.js';

@@ -47,5 +47,9 @@ export class OldStoreError extends BackendError {
  */
 export async function assertNotOneDatabase(disk: Disk, path: string): Promise<void> {
   if (await disk.exists(join(path, METADATA_DIRECTORY))) return;
-  if (await disk.exists(join(path, 'CURRENT'))) throw new OldStoreError(path);
+  // A new store gets its metadata before its first record.
+  for (const name of await disk.readDirectory(path)) {
+    if (/\.(ldb|log)$/.test(name) && (await disk.fileSizeBytes(join(path, name))) > 0)
+      throw new OldStoreError(path);
+  }
 }
