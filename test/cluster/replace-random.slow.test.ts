@@ -6,17 +6,17 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { RunningCommand } from '../support/command.js';
 import { Dice } from '../support/dice.js';
 import { removeDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { Ledger } from '../support/ledger.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { seed } from '../support/seed.js';
 import { sized } from '../support/size.js';
+import { Checker } from '../support/workload/checker.js';
+import { Workload } from '../support/workload/workload.js';
 
 const ROUNDS = sized({ quick: 1, full: 2, long: 30 });
 const ETCDCTL = join(repositoryRoot, 'bin', 'etcdctl');
@@ -41,7 +41,7 @@ async function startThree(context: TestContext): Promise<Member[]> {
 function voterOf(context: TestContext, member: Member) {
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
-  return { member, client, name: member.name, isServing: true };
+  return { member, client, life: member.clientAddress };
 }
 
 /** The one command, and a member started with what it prints. */
@@ -68,8 +68,8 @@ test(`${ROUNDS} machines are lost under load and replaced, and no write with the
   context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const voters = (await startThree(context)).map((member) => voterOf(context, member));
   // The writers have dice of their own, because the number of their throws depends on timing.
-  const ledger = new Ledger({ voters }, new Dice(seed + 1), WRITERS);
-  context.after(() => ledger.stop());
+  const workload = new Workload({ voters }, new Dice(seed + 1), { workers: WRITERS }).start();
+  context.after(() => workload.stop());
   for (let round = 0; round < ROUNDS; round++) {
     await delay(dice.below(1000));
     const place = dice.below(voters.length);
@@ -78,15 +78,8 @@ test(`${ROUNDS} machines are lost under load and replaced, and no write with the
     await lost.kill();
     removeDirectory(lost.dataDirectory);
     voters[place] = voterOf(context, await replace(context, lost, asked));
-    await ledger.progress(10 * WRITERS);
+    await workload.progress(10 * WRITERS);
   }
-  await ledger.stop();
-
-  const revision = BigInt((await voters[0]?.client.put('hashed', 'now')) ?? 0);
-  const hashes = new Set<number>();
-  for (const voter of voters) {
-    await ledger.verify(voter);
-    hashes.add((await voter.client.call(Maintenance.methods.hashKv, { revision })).hash);
-  }
-  assert.equal(hashes.size, 1);
+  await workload.stop();
+  await new Checker(workload, dice).verify(voters);
 });

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Observer } from '../durability/support/observer.js';
 import { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
 import { isLong, sized } from '../support/size.js';
+import { Revisions } from '../support/workload/revisions.js';
+import { Watcher } from '../support/workload/watcher.js';
 import { ApiserverLoad, type ApiserverLoadOptions } from './support/apiserver-load.js';
 
 const OPTIONS: ApiserverLoadOptions = isLong
@@ -32,11 +33,11 @@ test(`an API server's load on ${OPTIONS.objects} objects: every answer and event
   context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const member = await startMember(context, { flags: ['--watch-progress-notify-interval=500ms'] });
   const client = new EtcdClient(member.clientAddress);
-  context.after(() => client.close());
-  const observer = new Observer();
-  observer.resume(client);
+  const history = new Revisions();
+  const watcher = new Watcher({ voters: [{ client }] }, history, new Dice(seed));
+  context.after(() => watcher.stop().finally(() => client.close()));
 
-  const mayCompact = (revision: number): Promise<void> => observer.reach(revision, 120_000);
+  const mayCompact = (revision: number): Promise<void> => watcher.reach(revision, 120_000);
   const options = { ...OPTIONS, mayCompact };
   const load = new ApiserverLoad(member.clientAddress, options, new Dice(seed));
   await load.run();
@@ -44,9 +45,9 @@ test(`an API server's load on ${OPTIONS.objects} objects: every answer and event
   await load.finish();
 
   const { header } = await client.range('/registry/nothing');
-  await observer.reach(header?.revision ?? 0);
-  observer.stop();
+  await watcher.reach(header?.revision ?? 0);
+  assert.equal(watcher.streams, 1, 'the watch has ended');
   context.diagnostic(`${load.ledger.size}; ${JSON.stringify(load.counts)}`);
-  load.ledger.verify(observer.history);
+  load.ledger.verify(history);
   assert.ok(member.isRunning);
 });

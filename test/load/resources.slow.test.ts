@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { Lease, LeaseKeepAliveRequest, Watch } from '../../src/proto/generated/etcdserverpb.js';
-import { groupByRevision } from '../durability/support/history.js';
-import { valueBytes } from '../durability/support/operations.js';
 import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient, prefixEnd } from '../support/etcd-client.js';
 import { type Member, preloading, startMember } from '../support/member.js';
 import { sized, UNLESS_FULL } from '../support/size.js';
+import { groupByRevision } from '../support/workload/revisions.js';
+import { valueBytes } from '../support/workload/values.js';
 import { growthOf, openFiles, untilFilesAtMost, untilHoldsAtMost } from './support/holdings.js';
 import { SlowWatch } from './support/slow-watch.js';
 

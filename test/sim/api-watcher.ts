@@ -3,9 +3,9 @@ import {
   WatchCreateRequest_FilterType as FilterType,
   KV,
 } from '../../src/proto/generated/etcdserverpb.js';
-import type { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
+import type { Revisions } from '../support/workload/revisions.js';
 import type { SimMachine } from './member.js';
 import type { Scheduler } from './scheduler.js';
 import type { KeyRange, Wish } from './watch-model.js';

@@ -13,7 +13,7 @@ import {
 import { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import { BoltFile } from '../../src/storage/bolt/index.js';
 import type { DiskFile } from '../../src/storage/disk.js';
-import type { Revisions } from '../cluster/support/revisions.js';
+import type { Revisions } from '../support/workload/revisions.js';
 import type { SimClient } from './client.js';
 import type { SimMachine } from './member.js';
 import { restoreBackup } from './restore.js';

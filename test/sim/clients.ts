@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { Load } from '../cluster/support/load.js';
-import { checkRegisters } from '../cluster/support/register.js';
-import { checkRevisions } from '../cluster/support/revision-check.js';
-import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
 import { Dice } from '../support/dice.js';
+import { checkHistory } from '../support/workload/history-check.js';
+import { CONTENTION } from '../support/workload/mix.js';
+import { FIRST_REVISION, type Revisions } from '../support/workload/revisions.js';
+import { Workload } from '../support/workload/workload.js';
 import { ApiWatcher } from './api-watcher.js';
 import { Backups } from './backup.js';
 import { SimClient } from './client.js';
@@ -45,7 +45,7 @@ class Target {
 
 /** All who use a cluster, and what they have seen of it. */
 export class Clients {
-  readonly load: Load;
+  readonly load: Workload;
   readonly leases: readonly LeaseClient[];
   readonly backups: Backups;
   readonly #watcher: SimWatcher;
@@ -92,7 +92,13 @@ export class Clients {
       },
     };
     const clock = { nowMs: () => scheduler.nowMs, sleep: (ms: number) => scheduler.sleep(ms) };
-    this.load = new Load(cluster, dice, { workers: writers, longestPauseMs, deleteWeight }, clock);
+    const mix = { ...CONTENTION, deleteMany: deleteWeight };
+    this.load = new Workload(
+      cluster,
+      dice,
+      { workers: writers, longestPauseMs, mix },
+      clock,
+    ).start();
     this.backups = new Backups(scheduler);
     this.#watcher = new SimWatcher(clients, dice, scheduler);
     /** One who is there only in some runs. */
@@ -226,16 +232,13 @@ export class Clients {
   /** Throws if all that clients have seen does not come from one timeline; `revisions` must be complete. */
   checkHistory(): void {
     if (!this.#hasOneHistory) return;
-    checkRevisions(
-      this.revisions,
-      this.load.operations,
-      (key) =>
+    checkHistory(this.revisions, this.load.operations, {
+      isForeign: (key) =>
         isOfUndoer(key) || isOfKvClient(key) || isOfLeaseHolders(key) || isOfQuotaKeeper(key),
-    );
+    });
     this.kvClient?.checkAll(this.revisions, this.load.operations);
     this.#leaseHolders?.checkAll(this.revisions);
     this.#undoer?.checkAll(this.revisions);
-    checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);
     this.#partWatcher.checkAll();
     this.#apiWatcher?.checkAll();

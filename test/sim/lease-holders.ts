@@ -9,9 +9,9 @@ import {
   LeaseKeepAliveResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { RequestKind } from '../../src/proto/internal-request.js';
-import type { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
+import type { Revisions } from '../support/workload/revisions.js';
 import { SimClient } from './client.js';
 import { CLOCK_ERROR } from './lease-client.js';
 import {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
+import { FIRST_REVISION, type Revisions } from '../support/workload/revisions.js';
 import { CLOCK_ERROR } from './lease-client.js';
 import type { SimMachine } from './member.js';
 import type { Scheduler } from './scheduler.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { KV, type RangeResponse } from '../../src/proto/generated/etcdserverpb.js';
-import type { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
+import type { Revisions } from '../support/workload/revisions.js';
 import type { SimClient } from './client.js';
 import type { Scheduler } from './scheduler.js';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { KV, Watch, WatchRequest, WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import type { Event } from '../../src/proto/generated/mvccpb.js';
-import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
+import { FIRST_REVISION, type Revisions } from '../support/workload/revisions.js';
 import type { SimClient } from './client.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimStream } from './stream.js';

@@ -1,4 +1,4 @@
-import type { Change, Revisions } from '../cluster/support/revisions.js';
+import type { Change, Revisions } from '../support/workload/revisions.js';
 
 /**
  * The events that a watch from `first` to `last` must have been `told`, as `textOf` writes them; it leaves out those

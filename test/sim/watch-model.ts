@@ -5,8 +5,7 @@ import {
   type WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Event, Event_EventType as EventType } from '../../src/proto/generated/mvccpb.js';
-import type { StoredValue } from '../cluster/support/operations.js';
-import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
+import { FIRST_REVISION, type Revisions, type StoredValue } from '../support/workload/revisions.js';
 import { wantedEvents } from './wanted-events.js';
 
 const NO_ID = -1n;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { Watch, WatchRequest, WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
-import { Revisions } from '../cluster/support/revisions.js';
 import type { Dice } from '../support/dice.js';
+import { Revisions } from '../support/workload/revisions.js';
 import type { SimClient } from './client.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimStream } from './stream.js';

@@ -6,16 +6,14 @@ import { etcdVersion, type Program } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
 import { waitUntil } from '../../support/wait.js';
+import { Checker } from '../../support/workload/checker.js';
+import { Watcher } from '../../support/workload/watcher.js';
+import { Workload, type WorkloadOptions } from '../../support/workload/workload.js';
 import { Cluster, type ClusterOptions } from './cluster.js';
-import { Load, type LoadOptions } from './load.js';
-import { checkRegisters } from './register.js';
-import { checkRevisions } from './revision-check.js';
-import type { Revisions } from './revisions.js';
-import { readRevisions, Watcher } from './watcher.js';
 
 export { seed };
 
-const LOAD: LoadOptions = sized({
+const LOAD: WorkloadOptions = sized({
   quick: { workers: 4, longestPauseMs: 150 },
   full: { workers: 6, longestPauseMs: 25 },
   long: { workers: 10, longestPauseMs: 25 },
@@ -26,8 +24,6 @@ const PROGRESS_WRITES = sized({ quick: 10, full: 30, long: 150 });
  * therefore rests after this many writes during a start. With production's limits it never rests.
  */
 const MAX_WRITES_IN_A_START = process.env.KVORUM_TEST_LIMITS === 'small' ? 200 : Infinity;
-/** How often the members are compared until nothing was written meanwhile. */
-const MAX_COMPARISONS = 5;
 const ROUND_TRIP_MS = Number(process.env.KVORUM_TEST_ROUND_TRIP_MS ?? 0);
 assert.ok(ROUND_TRIP_MS >= 0, 'KVORUM_TEST_ROUND_TRIP_MS must be a number of milliseconds');
 
@@ -44,30 +40,32 @@ assert.ok(ROUND_TRIP_MS >= 0, 'KVORUM_TEST_ROUND_TRIP_MS must be a number of mil
  */
 export class ClusterRun {
   readonly cluster: Cluster;
-  readonly load: Load;
+  readonly load: Workload;
+  private readonly checker: Checker;
   readonly dice: Dice;
   private readonly context: TestContext;
   private readonly watchers: readonly Watcher[];
   private writesBeforeStart = 0;
 
-  private constructor(context: TestContext, cluster: Cluster, load: Partial<LoadOptions>) {
+  private constructor(context: TestContext, cluster: Cluster, load: Partial<WorkloadOptions>) {
     this.context = context;
     this.cluster = cluster;
     this.dice = new Dice(seed);
-    this.load = new Load(cluster, this.dice, { ...LOAD, mustRest: () => this.mustRest(), ...load });
-    const steady = { wanders: false, asksForProgress: false };
-    const restless = { wanders: true, asksForProgress: keepsProgressBehindEvents(cluster.program) };
-    this.watchers = [
-      new Watcher('steady', cluster, this.dice, steady),
-      new Watcher('restless', cluster, this.dice, restless),
-    ];
+    const options = { ...LOAD, mustRest: () => this.mustRest(), ...load };
+    this.load = new Workload(cluster, this.dice, options).start();
+    this.checker = new Checker(this.load, this.dice);
+    const asksForProgress = keepsProgressBehindEvents(cluster.program);
+    const steady = { leavesAfter: 'silence', omitsPrevKv: true } as const;
+    this.watchers = [steady, { leavesAfter: [100, 1200], asksForProgress } as const].map(
+      (kind) => new Watcher(cluster, this.checker.revisions, this.dice, kind),
+    );
   }
 
   /** Starts the cluster and its load, and waits until that is well under way. */
   static async start(
     context: TestContext,
     options: ClusterOptions,
-    load: Partial<LoadOptions> = {},
+    load: Partial<WorkloadOptions> = {},
   ): Promise<ClusterRun> {
     context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
     if (ROUND_TRIP_MS > 0) context.diagnostic(`and KVORUM_TEST_ROUND_TRIP_MS=${ROUND_TRIP_MS}`);
@@ -88,13 +86,8 @@ export class ClusterRun {
 
   /** Waits until so many more writes have been acknowledged: the cluster works. */
   async progress(writes = PROGRESS_WRITES): Promise<void> {
-    const wanted = this.load.acknowledgedWrites + writes;
     try {
-      await waitUntil(`${writes} more writes`, () => {
-        this.load.check();
-        for (const watcher of this.watchers) watcher.check();
-        return this.load.acknowledgedWrites >= wanted;
-      });
+      await this.load.progress(writes);
     } catch (error) {
       await this.reportMembers();
       throw error;
@@ -119,46 +112,12 @@ export class ClusterRun {
   async finish(): Promise<void> {
     await this.progress();
     await this.load.stop();
-    this.load.check();
-    const revisions = await this.finalRevisions();
-    checkRevisions(revisions, this.load.operations);
-    checkRegisters(this.load.operations);
-    for (const watcher of this.watchers) {
-      await waitUntil(`watcher ${watcher.name} at ${revisions.last}`, () => {
-        watcher.check();
-        return watcher.revisions.last >= revisions.last;
-      });
-      await watcher.stop();
-      requireSame(watcher.revisions, revisions, `watcher ${watcher.name}`);
-    }
-    this.report(revisions);
-  }
-
-  /**
-   * All that was ever written, which all members tell alike. A write whose client has given up may still be on its way
-   * from one member to another, and be applied while the members are compared.
-   */
-  private async finalRevisions(): Promise<Revisions> {
-    for (let attempt = 1; attempt <= MAX_COMPARISONS; attempt++) {
-      const last = await this.lastRevision();
-      const revisions = await this.compareMembers(last);
-      if ((await this.lastRevision()) === last) return revisions;
-    }
-    return assert.fail('something is still written long after the load has ended');
-  }
-
-  private async compareMembers(last: number): Promise<Revisions> {
     const { members } = this.cluster;
-    const [first, ...others] = members;
-    assert.ok(first !== undefined, 'there are no members');
     for (const { isServing, name } of members) assert.ok(isServing, `${name} does not run`);
-    const hash = await this.cluster.hashAt(first, last);
-    const revisions = await readRevisions(first, last);
-    for (const member of others) {
-      assert.equal(await this.cluster.hashAt(member, last), hash, `hash of ${member.name}`);
-      requireSame(await readRevisions(member, last), revisions, member.name);
-    }
-    return revisions;
+    await this.checker.verify(members, this.watchers);
+    await this.stop();
+    const streams = this.watchers.map(({ streams }) => streams).join(' and ');
+    this.diagnostic(`${streams} watch streams, ${this.load.summary}`);
   }
 
   private mustRest(): boolean {
@@ -168,16 +127,9 @@ export class ClusterRun {
     return acknowledgedWrites - this.writesBeforeStart > MAX_WRITES_IN_A_START;
   }
 
-  /** The revision of a linearizable read. */
-  private async lastRevision(): Promise<number> {
-    const leader = await this.cluster.waitForLeader();
-    const { header } = await leader.client.range('');
-    return header?.revision ?? 0;
-  }
-
   private async stop(): Promise<void> {
     await this.load.stop();
-    for (const watcher of this.watchers) await watcher.stop();
+    await Promise.all(this.watchers.map((watcher) => watcher.stop()));
   }
 
   /** What a failure is understood by: the state of each member, and what clients were told. */
@@ -192,23 +144,7 @@ export class ClusterRun {
       const state = isServing ? (status === undefined ? 'does not answer' : answer) : 'is not up';
       context.diagnostic(`${life} ${id.toString(16)}: ${state}`);
     }
-    context.diagnostic(`${load.acknowledgedWrites} writes of ${load.operations.length} operations`);
-    this.reportErrors();
-  }
-
-  private reportErrors(): void {
-    for (const [text, count] of this.load.errors) this.context.diagnostic(`${count} × ${text}`);
-  }
-
-  private report(revisions: Revisions): void {
-    const { operations } = this.load;
-    const open = operations.filter(({ answer }) => answer === undefined).length;
-    const streams = this.watchers.map(({ name, streams }) => `${name} ${streams}`).join(', ');
-    this.context.diagnostic(
-      `${operations.length} operations, ${open} without an answer, ${revisions.last} revisions, ` +
-        `watch streams: ${streams}`,
-    );
-    this.reportErrors();
+    context.diagnostic(load.summary);
   }
 }
 
@@ -216,11 +152,4 @@ export class ClusterRun {
 function keepsProgressBehindEvents(program: Program): boolean {
   const [, minor, patch] = etcdVersion(program).split('.').map(Number);
   return !(minor === 4 && (patch ?? 0) < 25);
-}
-
-function requireSame(actual: Revisions, expected: Revisions, who: string): void {
-  assert.equal(actual.last, expected.last, `last revision of ${who}`);
-  for (let revision = 2; revision <= expected.last; revision++) {
-    assert.deepEqual(actual.at(revision), expected.at(revision), `revision ${revision}, ${who}`);
-  }
 }

@@ -4,8 +4,8 @@ import type { Dice } from '../../support/dice.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import type { Member } from '../../support/member.js';
 import { PATIENCE_MS } from '../../support/wait.js';
-import { groupByRevision } from './history.js';
-import { tokenOf, valueBytes } from './operations.js';
+import { groupByRevision } from '../../support/workload/revisions.js';
+import { textOf, valueBytes } from '../../support/workload/values.js';
 
 const EVERYTHING = Buffer.from([0]);
 const KEYS = 40;
@@ -14,8 +14,9 @@ const KEYS = 40;
 export interface KnownWrite {
   readonly number: number;
   readonly key: string;
+  /** What its value repeats. */
   readonly token: string;
-  readonly sizeBytes: number;
+  readonly text: string;
 }
 
 /**
@@ -32,13 +33,13 @@ export async function writeKnownContent(
   const writes: KnownWrite[] = [];
   try {
     for (let number = first; number < first + count; number++) {
-      const token = `write-${number}.`;
       const sizeBytes = dice.chance(20) ? dice.between(1000, 9000) : dice.between(20, 400);
+      const token = `write-${number}.`;
       const value = valueBytes(token, sizeBytes);
       const key = `key/${dice.below(KEYS)}`;
       const { header } = await client.call(KV.methods.put, { key: Buffer.from(key), value });
       assert.equal(header?.revision, number + 1);
-      writes.push({ number, key, token, sizeBytes: value.length });
+      writes.push({ number, key, token, text: textOf(value) });
     }
   } finally {
     client.close();
@@ -64,8 +65,7 @@ export async function countKnownContent(
     assert.equal(kvs.length, latest.size, 'number of keys');
     for (const kv of kvs) {
       const write = latest.get(kv.key.toString());
-      assert.equal(tokenOf(kv.value), write?.token);
-      assert.equal(kv.value.length, write?.sizeBytes);
+      assert.equal(textOf(kv.value), write?.text);
       assert.equal(kv.modRevision, (write?.number ?? 0) + 1);
     }
     await verifyHistory(client, writes.slice(0, count));
@@ -83,7 +83,7 @@ async function verifyHistory(client: EtcdClient, writes: readonly KnownWrite[]):
   watch.cancel();
   const revisions = groupByRevision(watch.events);
   assert.deepEqual(
-    revisions.map(({ revision, changes }) => [revision, changes.length, changes[0]?.stored?.token]),
-    writes.map(({ number, token }) => [number + 1, 1, token]),
+    revisions.map(({ revision, changes }) => [revision, changes.length, changes[0]?.stored?.value]),
+    writes.map(({ number, text }) => [number + 1, 1, text]),
   );
 }

@@ -1,23 +1,19 @@
 import assert from 'node:assert/strict';
 import type { RangeResponse, WatchResponse } from '../../../src/proto/generated/etcdserverpb.js';
-import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import {
-  apply,
+  FIRST_REVISION,
   groupByRevision,
-  type History,
-  keysInRange,
-  keysOfLease,
   type Revision,
+  type Revisions,
   requireSame,
-  type State,
-  type StoredKey,
-  storedKey,
-} from '../../durability/support/history.js';
+  type StoredValue,
+  storedValue,
+} from '../../support/workload/revisions.js';
 
-/** A write that was acknowledged; `token` undefined for a delete. */
+/** A write that was acknowledged; `text` undefined for a delete. */
 export interface LedgerWrite {
   readonly key: string;
-  readonly token: string | undefined;
+  readonly text: string | undefined;
   readonly lease: bigint;
 }
 
@@ -25,7 +21,7 @@ export interface LedgerWrite {
 interface Refusal {
   readonly key: string;
   /** Undefined if it was not asked for. */
-  readonly current: StoredKey | undefined | 'not asked';
+  readonly current: StoredValue | undefined | 'not asked';
 }
 
 /** What was asked of a range of keys. */
@@ -39,7 +35,7 @@ export interface ReadRequest {
 
 interface Read {
   readonly request: ReadRequest;
-  readonly stored: readonly StoredKey[];
+  readonly stored: readonly StoredValue[];
   readonly keys: readonly string[];
   readonly count: number;
   readonly more: boolean;
@@ -86,7 +82,7 @@ export class WatchRecord {
    * Throws unless this is exactly what the history has for the watcher. What was before a revision that
    * has been compacted meanwhile, with a compaction up to `compactedTo`, may be missing.
    */
-  verify(history: History, compactedTo: number): void {
+  verify(history: Revisions, compactedTo: number): void {
     const expected: Revision[] = [];
     for (let next = this.startRevision; next <= this.seenRevision; next++) {
       const { revision, seenAtMs, changes } = history.get(next);
@@ -150,7 +146,7 @@ export class Ledger {
     const { kvs, count, more } = response;
     const read: Read = {
       request,
-      stored: request.content === 'whole' ? kvs.map(storedKey) : [],
+      stored: request.content === 'whole' ? kvs.map(storedValue) : [],
       keys: kvs.map((kv) => kv.key.toString('latin1')),
       count,
       more,
@@ -166,18 +162,16 @@ export class Ledger {
   }
 
   /** Verifies every answer. The history must be complete. Throws on the first that is wrong. */
-  verify(history: History): void {
-    const state: State = new Map();
+  verify(history: Revisions): void {
     const ended = new Set<bigint>();
-    this.verifyAnswers(FIRST_REVISION, state);
+    this.verifyAnswers(FIRST_REVISION, history);
     for (let next = FIRST_REVISION + 1; next <= history.last; next++) {
       const revision = history.get(next);
       const write = this.writes.get(next);
-      if (write === undefined) this.verifyExpiry(revision, state, ended);
+      if (write === undefined) this.verifyExpiry(revision, history, ended);
       else verifyWrite(revision, write);
-      apply(state, revision);
       this.writes.delete(next);
-      this.verifyAnswers(next, state);
+      this.verifyAnswers(next, history);
     }
     assert.deepEqual([...this.writes.keys()], [], 'acknowledged, and not in the store');
     assert.equal(this.reads.size + this.refusals.size, 0, 'answers from revisions that never were');
@@ -187,27 +181,31 @@ export class Ledger {
   /** What no client wrote is the end of a lease: all its keys in one revision, and not early. */
   private verifyExpiry(
     { revision, changes, seenAtMs }: Revision,
-    state: State,
+    history: Revisions,
     ended: Set<bigint>,
   ) {
     const keys = changes.map(({ key }) => key);
-    const id = state.get(keys[0] ?? '')?.lease ?? 0n;
+    const id = history.leaseOf(keys[0] ?? '', revision - 1);
     const lease = this.leases.get(id);
     assert.ok(lease !== undefined && !ended.has(id), `revision ${revision}: nobody wrote ${keys}`);
     ended.add(id);
-    assert.deepEqual(keys, keysOfLease(state, id), `revision ${revision}: keys of the lease`);
+    assert.deepEqual(
+      keys,
+      history.keysOfLease(revision - 1, id),
+      `revision ${revision}: keys of the lease`,
+    );
     assert.ok(changes.every(({ stored }) => stored === undefined));
     const ageMs = seenAtMs - lease.sentAtMs;
     assert.ok(ageMs >= lease.ttlSeconds * 1000, `the lease ${id} ran out after ${ageMs} ms`);
   }
 
-  private verifyAnswers(revision: number, state: State): void {
+  private verifyAnswers(revision: number, history: Revisions): void {
     for (const { key, current } of this.refusals.get(revision) ?? []) {
       const where = `refused at ${revision}: ${key}`;
-      if (current === 'not asked') assert.ok(state.has(key), where);
-      else requireSame(current, state.get(key), where);
+      if (current === 'not asked') assert.ok(history.valueAt(key, revision), where);
+      else requireSame(current, history.valueAt(key, revision), where);
     }
-    for (const read of this.reads.get(revision) ?? []) verifyRead(read, revision, state);
+    for (const read of this.reads.get(revision) ?? []) verifyRead(read, revision, history);
     this.refusals.delete(revision);
     this.reads.delete(revision);
   }
@@ -218,14 +216,14 @@ function verifyWrite({ revision, changes }: Revision, write: LedgerWrite): void 
   const [change] = changes;
   assert.equal(changes.length, 1, where);
   assert.equal(change?.key, write.key, where);
-  assert.equal(change.stored?.token, write.token, where);
+  assert.equal(change.stored?.value, write.text, where);
   if (change.stored !== undefined) assert.equal(change.stored.lease, write.lease, where);
 }
 
-function verifyRead(read: Read, revision: number, state: State): void {
+function verifyRead(read: Read, revision: number, history: Revisions): void {
   const { start, end, limit, content } = read.request;
   const where = `read of [${start}, ${end}) at ${revision}`;
-  const all = keysInRange(state, start, end);
+  const all = history.keysInRange(revision, start, end);
   assert.equal(read.count, all.length, `${where}: count`);
   if (content === 'count') {
     assert.equal(read.keys.length, 0, where);
@@ -234,5 +232,6 @@ function verifyRead(read: Read, revision: number, state: State): void {
   const expected = limit > 0 ? all.slice(0, limit) : all;
   assert.deepEqual(read.keys, expected, `${where}: keys`);
   assert.equal(read.more, expected.length < all.length, `${where}: more`);
-  for (const stored of read.stored) requireSame(stored, state.get(stored.key), where);
+  for (const [at, stored] of read.stored.entries())
+    requireSame(stored, history.valueAt(expected[at] ?? '', revision), where);
 }

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Watch } from '../../../src/proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../../src/proto/generated/mvccpb.js';
-import { storedKey } from '../../durability/support/history.js';
-import { nowMs, valueBytes } from '../../durability/support/operations.js';
 import type { Dice } from '../../support/dice.js';
 import { EtcdClient, prefixEnd, type WatchStream } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
+import { storedValue } from '../../support/workload/revisions.js';
+import { textOf, valueBytes } from '../../support/workload/values.js';
 import { ApiserverClient, type ConditionalWrite, mergeChunks } from './apiserver-client.js';
 import { Ledger, type ReadRequest, WatchRecord } from './apiserver-ledger.js';
 
@@ -87,7 +87,7 @@ export class ApiserverLoad {
   private readonly caches = new Map<string, CachedWatch>();
   private lease: { id: bigint; grantedAtMs: number; events: number } | undefined;
   private granting: Promise<bigint> | undefined;
-  private tokens = 0;
+  private values = 0;
   private eventNumber = 0;
 
   constructor(address: string, options: ApiserverLoadOptions, dice: Dice) {
@@ -115,9 +115,9 @@ export class ApiserverLoad {
 
   /** Waits until all events have expired. */
   async waitForExpiry(timeoutMs: number): Promise<void> {
-    const deadlineMs = nowMs() + timeoutMs;
+    const deadlineMs = performance.now() + timeoutMs;
     while ((await this.client(0).count(EVENTS)).count > 0) {
-      assert.ok(nowMs() < deadlineMs, 'events did not expire');
+      assert.ok(performance.now() < deadlineMs, 'events did not expire');
       await delay(200);
     }
   }
@@ -204,14 +204,14 @@ export class ApiserverLoad {
     return object;
   }
 
-  private newValue(): { token: string; value: Buffer } {
-    const token = `v${this.tokens++}`;
-    return { token, value: valueBytes(token, this.dice.between(1000, 20_000)) };
+  private newValue(): { text: string; value: Buffer } {
+    const value = valueBytes(`v${this.values++}`, this.dice.between(1000, 20_000));
+    return { text: textOf(value), value };
   }
 
   private async create(object: ObjectRecord | undefined): Promise<void> {
     if (object === undefined) return;
-    const { token, value } = this.newValue();
+    const { text, value } = this.newValue();
     const answer = await this.client(object.key.length).create(object.key, value);
     assert.equal(answer.succeeded, object.modRevision === 0, `create ${object.key}`);
     if (!answer.succeeded) {
@@ -219,17 +219,17 @@ export class ApiserverLoad {
       return;
     }
     object.modRevision = answer.revision;
-    this.ledger.wrote(answer.revision, { key: object.key, token, lease: 0n });
+    this.ledger.wrote(answer.revision, { key: object.key, text, lease: 0n });
   }
 
   private async update(object: ObjectRecord, isCurrent: boolean): Promise<void> {
-    const { token, value } = this.newValue();
+    const { text, value } = this.newValue();
     const expected = isCurrent ? object.modRevision : this.otherRevision(object);
     const answer = await this.client(object.key.length).update(object.key, expected, value);
     assert.equal(answer.succeeded, isCurrent, `update ${object.key}`);
     if (!answer.succeeded) return this.noteConflict(object, answer);
     object.modRevision = answer.revision;
-    this.ledger.wrote(answer.revision, { key: object.key, token, lease: 0n });
+    this.ledger.wrote(answer.revision, { key: object.key, text, lease: 0n });
   }
 
   private async delete(object: ObjectRecord, isCurrent: boolean): Promise<void> {
@@ -238,7 +238,7 @@ export class ApiserverLoad {
     assert.equal(answer.succeeded, isCurrent, `delete ${object.key}`);
     if (!answer.succeeded) return this.noteConflict(object, answer);
     object.modRevision = 0;
-    this.ledger.wrote(answer.revision, { key: object.key, token: undefined, lease: 0n });
+    this.ledger.wrote(answer.revision, { key: object.key, text: undefined, lease: 0n });
   }
 
   /** A revision that the object does not have. */
@@ -248,17 +248,17 @@ export class ApiserverLoad {
 
   private noteConflict(object: ObjectRecord, { revision, current }: ConditionalWrite): void {
     assert.equal(current?.modRevision ?? 0, object.modRevision, `conflict on ${object.key}`);
-    const stored = current === undefined ? undefined : storedKey(current);
+    const stored = current === undefined ? undefined : storedValue(current);
     this.ledger.refused(revision, { key: object.key, current: stored });
   }
 
   private async createEvent(): Promise<void> {
     const key = `${EVENTS}ns-${this.dice.below(10)}/event-${this.eventNumber++}`;
     const lease = await this.eventLease();
-    const { token, value } = this.newValue();
+    const { text, value } = this.newValue();
     const answer = await this.client(4).create(key, value, lease);
     assert.ok(answer.succeeded, `create ${key}`);
-    this.ledger.wrote(answer.revision, { key, token, lease });
+    this.ledger.wrote(answer.revision, { key, text, lease });
   }
 
   /** As the lease manager: one lease for many events, until it is too old or has too many. */
@@ -268,7 +268,7 @@ export class ApiserverLoad {
     const isUsable =
       lease !== undefined &&
       lease.events < EVENTS_PER_LEASE &&
-      nowMs() - lease.grantedAtMs < leaseReuseMs;
+      performance.now() - lease.grantedAtMs < leaseReuseMs;
     if (isUsable) {
       lease.events++;
       return lease.id;
@@ -281,7 +281,7 @@ export class ApiserverLoad {
 
   private async grantLease(): Promise<bigint> {
     const { eventTtlSeconds } = this.options;
-    const sentAtMs = nowMs();
+    const sentAtMs = performance.now();
     const id = await this.client(4).grantLease(eventTtlSeconds);
     this.ledger.granted(id, { ttlSeconds: eventTtlSeconds, sentAtMs });
     this.lease = { id, grantedAtMs: sentAtMs, events: 1 };
@@ -382,11 +382,14 @@ export class ApiserverLoad {
     const cache = this.caches.get(prefix);
     if (cache === undefined) throw new Error(`no watch of ${prefix}`);
     const { stream, record } = cache;
-    const deadlineMs = nowMs() + FRESH_TIMEOUT_MS;
+    const deadlineMs = performance.now() + FRESH_TIMEOUT_MS;
     while (record.seenRevision < revision) {
       assert.equal(stream.stream.ending, undefined, `the watch of ${prefix} ended`);
       assert.equal(record.compactRevision, 0, `the watch of ${prefix} was too slow`);
-      assert.ok(nowMs() < deadlineMs, `${prefix} is at ${record.seenRevision} of ${revision}`);
+      assert.ok(
+        performance.now() < deadlineMs,
+        `${prefix} is at ${record.seenRevision} of ${revision}`,
+      );
       this.client(0).requestProgress(stream);
       await stream.stream.until(() => record.seenRevision >= revision, 100);
     }
@@ -437,7 +440,7 @@ export class ApiserverLoad {
       await delay(this.options.compactionIntervalMs);
       const answer = await client.claimCompaction(version, revision);
       if (answer.succeeded) {
-        this.ledger.wrote(answer.revision, { key: COMPACT_KEY, token: `${revision}`, lease: 0n });
+        this.ledger.wrote(answer.revision, { key: COMPACT_KEY, text: `${revision}`, lease: 0n });
         this.ledger.requestedCompaction = Math.max(this.ledger.requestedCompaction, revision);
         await this.options.mayCompact?.(revision);
         for (const prefix of this.caches.keys()) await this.waitUntilFresh(prefix, revision);

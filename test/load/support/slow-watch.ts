@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { Watch, WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../../src/proto/wire.js';
-import { groupByRevision, type Revision } from '../../durability/support/history.js';
+import { groupByRevision, type Revision } from '../../support/workload/revisions.js';
 
 const PREFIX_BYTES = 5;
 

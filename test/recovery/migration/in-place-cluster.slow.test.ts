@@ -17,18 +17,23 @@ import { returnToEtcd } from '../../../src/recovery/migration/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
-import { type EtcdClient, prefixEnd } from '../../support/etcd-client.js';
+import type { EtcdClient } from '../../support/etcd-client.js';
 import type { GrpcError } from '../../support/grpc.js';
-import { LEDGER_PREFIX, Ledger, type Writable } from '../../support/ledger.js';
 import { freePlace, initialClusterFlag, Machine } from '../../support/machine.js';
 import { etcdVersion, type Program, serverUnderTest } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
 import { UNLESS_FULL } from '../../support/size.js';
+import { PATIENCE_MS } from '../../support/wait.js';
+import { Checker } from '../../support/workload/checker.js';
+import { KEYS } from '../../support/workload/mix.js';
+import { type Target, Workload } from '../../support/workload/workload.js';
 import { clientOf, etcdReleases } from './support.js';
 
 const NAMES = ['m1', 'm2', 'm3'];
 /** So many that some are waiting for a member whenever it is stopped. */
 const WRITERS = 9;
+/** A request waits for the server's own timeout. A client outlives its run, so its serializable reads may go back. */
+const LOAD = { workers: WRITERS, timeoutMs: PATIENCE_MS, mix: { ...KEYS, serializableGet: 0 } };
 
 /** What is said of a server that ends, and of one that has just begun: the same request goes elsewhere. */
 const UNAVAILABLE = 14;
@@ -43,15 +48,14 @@ const RESET_AFTER_GOAWAY = 'Received RST_STREAM with code 0 (Call ended without 
 const WITHIN_REACH = ['3.6', '3.7', '3.8'];
 
 /** A member from its start to its end. Clients write to it also while it stops and starts. */
-class Run implements Writable {
-  readonly isServing = true;
-  readonly name: string;
+class Run implements Target {
+  readonly life: string;
   readonly client: EtcdClient;
   isToldToStop = false;
   readonly #isEtcd: boolean;
 
   constructor(name: string, client: EtcdClient, program: Program) {
-    this.name = `${name} (${program.label})`;
+    this.life = `${name} (${program.label})`;
     this.client = client;
     this.#isEtcd = program.label !== serverUnderTest().label;
   }
@@ -62,27 +66,6 @@ class Run implements Writable {
       code === UNAVAILABLE || (this.#isEtcd && this.isToldToStop && details === RESET_AFTER_GOAWAY)
     );
   }
-}
-
-/** Every change of the ledger's keys by its revision, through the ends of members. */
-async function changesAt(client: EtcdClient): Promise<Map<number, unknown[][]>> {
-  const last = await client.put(`${LEDGER_PREFIX}last`, '');
-  const keys = { key: Buffer.from(LEDGER_PREFIX), rangeEnd: prefixEnd(LEDGER_PREFIX) };
-  const watch = client.watch({ ...keys, startRevision: 1 });
-  await watch.waitFor('last event', ({ events }) => events.at(-1)?.kv?.modRevision === last);
-  watch.cancel();
-  const revisions = watch.events.map(({ kv }) => kv?.modRevision ?? 0);
-  assert.deepEqual(
-    revisions,
-    [...new Set(revisions)].sort((a, b) => a - b),
-    'the order of events',
-  );
-  return new Map(
-    watch.events.map(({ kv }) => [
-      kv?.modRevision ?? 0,
-      [[`${kv?.key}`, kv?.version ? `${kv.value}` : undefined]],
-    ]),
-  );
 }
 
 /** A client whose member was away refuses all calls until it tries to connect again, a second later. */
@@ -118,7 +101,7 @@ class WrittenCluster {
   readonly #machines: readonly Machine[];
   readonly #runs: Run[];
   readonly #flags: readonly string[];
-  readonly #ledger: Ledger;
+  readonly #workload: Workload;
 
   private constructor(test: TestContext, machines: Machine[], program: Program, flags: string[]) {
     this.#test = test;
@@ -128,8 +111,8 @@ class WrittenCluster {
       ({ name, clientAddress }) => new Run(name, clientOf(test, clientAddress), program),
     );
     this.clients = this.#runs.map(({ client }) => client);
-    this.#ledger = new Ledger({ voters: this.#runs }, new Dice(seed), WRITERS);
-    test.after(() => Promise.allSettled([this.#ledger.stop()]));
+    this.#workload = new Workload({ voters: this.#runs }, new Dice(seed), LOAD).start();
+    test.after(() => this.#workload.stop());
   }
 
   static async start(
@@ -152,7 +135,7 @@ class WrittenCluster {
     next: Program,
     prepare = async (dataDirectory: string): Promise<string> => dataDirectory,
   ): Promise<void> {
-    const before = this.#ledger.acknowledged.length;
+    const before = this.#workload.operations.length;
     for (const [at, machine] of this.#machines.entries()) {
       const old = this.#runs[at];
       assert.ok(old !== undefined);
@@ -161,21 +144,19 @@ class WrittenCluster {
       const dataDirectory = await prepare(machine.dataDirectory);
       this.#runs[at] = new Run(machine.name, old.client, next);
       await machine.run({ program: next, dataDirectory, flags: this.#flags });
-      await this.#ledger.progress(6 * WRITERS);
+      await this.#workload.progress(6 * WRITERS);
       assert.equal((await hashesOf(this.clients)).size, 1);
     }
-    const latencies = this.#ledger.acknowledged.slice(before).map(({ latencyMs }) => latencyMs);
+    const answered = this.#workload.operations.slice(before).filter(({ answer }) => answer);
+    const latencies = answered.map(({ calledAtMs, returnedAtMs }) => returnedAtMs - calledAtMs);
     const longestMs = Math.round(latencies.reduce((a, b) => Math.max(a, b)));
-    this.#test.diagnostic(`to ${next.label}: the slowest write took ${longestMs} ms`);
+    this.#test.diagnostic(`to ${next.label}: the slowest request took ${longestMs} ms`);
   }
 
   /** What was answered is there, and no client was told of anything but members that ended. */
   async check(): Promise<void> {
-    await this.#ledger.stop();
-    for (const run of this.#runs) await this.#ledger.verify(run);
-    const [client] = this.clients;
-    const changes = client && (await changesAt(client));
-    this.#ledger.verifyEvents((revision) => changes?.get(revision));
+    await this.#workload.stop();
+    await new Checker(this.#workload, new Dice(seed), { isShared: true }).verify(this.#runs);
   }
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { storeFamilies } from '../../../src/http/metrics/store-families.js';
 import { Inspect, UsageRequest, UsageResponse } from '../../../src/proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../../../src/server/index.js';
-import { FIRST_REVISION, type Revisions } from '../../cluster/support/revisions.js';
+import { FIRST_REVISION, type Revisions } from '../../support/workload/revisions.js';
 import type { SimClient } from '../client.js';
 import type { Scheduler } from '../scheduler.js';
 import { callForMessages } from './calls.js';

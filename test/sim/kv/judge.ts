@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { inspect } from 'node:util';
 import { EtcdError } from '../../../src/base/errors.js';
 import { type RequestOp, ResponseOp } from '../../../src/proto/generated/etcdserverpb.js';
-import { hasWritten, type Operation } from '../../cluster/support/operations.js';
-import { FIRST_REVISION, type Revisions } from '../../cluster/support/revisions.js';
+import { hasWritten, type Operation } from '../../support/workload/operations.js';
+import { FIRST_REVISION, type Revisions } from '../../support/workload/revisions.js';
 import { isOfKvClient } from './keys.js';
 import { changeText, type Effect, KvModel } from './model.js';
 

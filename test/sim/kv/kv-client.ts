@@ -8,10 +8,10 @@ import {
   type ResponseOp,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { supports } from '../../../src/server/index.js';
-import type { Operation } from '../../cluster/support/operations.js';
-import type { Revisions } from '../../cluster/support/revisions.js';
 import { Dice } from '../../support/dice.js';
 import { GrpcError } from '../../support/grpc.js';
+import type { Operation } from '../../support/workload/operations.js';
+import type { Revisions } from '../../support/workload/revisions.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Scheduler } from '../scheduler.js';

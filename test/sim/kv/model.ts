@@ -10,8 +10,8 @@ import type {
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
 import type { Init } from '../../../src/proto/wire.js';
-import type { Revisions } from '../../cluster/support/revisions.js';
 import { expectedRange, expectedToHold } from '../../server/apply/reference.js';
+import type { Revisions } from '../../support/workload/revisions.js';
 import { isOfKvClient, MISSING_LEASE } from './keys.js';
 
 type State = ReadonlyMap<string, KeyValue>;

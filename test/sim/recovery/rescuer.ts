@@ -1,6 +1,6 @@
 import { withOriginalUrls } from '../../../src/base/new-addresses.js';
 import { DataDirectoryError, REMOVED_TEXT } from '../../../src/server/errors.js';
-import { FIRST_REVISION } from '../../cluster/support/revisions.js';
+import { FIRST_REVISION } from '../../support/workload/revisions.js';
 import type { SimDisk } from '../disk.js';
 import { isDefect } from '../invariants.js';
 import type { LogEnd, SimMachine } from '../member.js';

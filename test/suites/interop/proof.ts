@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
 import { type AddOptions, Cluster } from '../../cluster/support/cluster.js';
 import type { ClusterMember } from '../../cluster/support/cluster-member.js';
-import { Watcher } from '../../cluster/support/watcher.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { Dice } from '../../support/dice.js';
-import { Ledger } from '../../support/ledger.js';
 import type { Program } from '../../support/programs.js';
-import { waitUntil } from '../../support/wait.js';
+import { Checker } from '../../support/workload/checker.js';
+import { Watcher } from '../../support/workload/watcher.js';
+import { Workload } from '../../support/workload/workload.js';
 import * as everyRequest from './every-request.js';
 import { peerHash } from './peer-hash.js';
 import type { Report } from './report.js';
@@ -25,22 +25,23 @@ export interface ProofOptions {
 /** A cluster of mixed programs under steady load, and the steps that scenarios are made of. */
 export class Proof {
   readonly cluster: Cluster;
-  readonly ledger: Ledger;
+  readonly workload: Workload;
   readonly report: Report;
+  private readonly checker: Checker;
   private readonly watch: Watcher;
 
   private constructor(cluster: Cluster, report: Report, seed: number) {
     this.cluster = cluster;
     this.report = report;
     const dice = new Dice(seed);
-    this.ledger = new Ledger(cluster, dice, WRITERS);
     const serving = {
       get voters() {
         return cluster.voters.filter(({ isServing }) => isServing);
       },
     };
-    const options = { wanders: true, stayMs: [500, 3000], asksForProgress: false } as const;
-    this.watch = new Watcher('across', serving, dice, options);
+    this.workload = new Workload(serving, dice, { workers: WRITERS }).start();
+    this.checker = new Checker(this.workload, dice, { isShared: true });
+    this.watch = new Watcher(serving, this.checker.revisions, dice, { leavesAfter: [500, 3000] });
   }
 
   /** Bootstraps a cluster of three members. */
@@ -56,14 +57,14 @@ export class Proof {
     const proof = new Proof(cluster, report, seed);
     // Before the cluster is ended.
     cleanup.after(async () => {
-      await Promise.allSettled([proof.ledger.stop(), proof.watch.stop()]);
+      await Promise.allSettled([proof.workload.stop(), proof.watch.stop()]);
     });
     return proof;
   }
 
   /** Lets the load go on until so many more writes are acknowledged. */
   async progress(writes = 100): Promise<void> {
-    await this.ledger.progress(writes).finally(() => this.watch.check());
+    await this.workload.progress(writes);
   }
 
   /** All members, learners too, have the same content; says at which revision. */
@@ -155,38 +156,15 @@ export class Proof {
     });
   }
 
-  /** Stops the load and compares all that was acknowledged with every member and the watch. */
+  /** Stops the load, and compares all that its clients were told with every member and the watch. */
   async finish(): Promise<void> {
     await this.progress();
-    await this.ledger.stop();
+    await this.workload.stop();
+    await this.report.step(
+      'every member, and the watch across all, has each acknowledged write once and in order',
+      () => this.checker.verify(this.cluster.voters, [this.watch]),
+      () => this.workload.summary,
+    );
     await this.hashesAgree();
-    const { acknowledged, openOutcomes } = this.ledger;
-    await this.report.step(
-      'nothing acknowledged is lost, on no member',
-      async () => {
-        for (const member of this.cluster.voters) await this.ledger.verify(member);
-      },
-      () => `${acknowledged.length} acknowledged, ${openOutcomes} open`,
-    );
-    await this.report.step(
-      'the watch across all members saw each write once and in order',
-      () => this.verifyWatch(),
-      () => `${this.watch.revisions.last} revisions`,
-    );
-  }
-
-  private async verifyWatch(): Promise<void> {
-    const { watch, ledger } = this;
-    const last = Math.max(...ledger.acknowledged.map(({ revision }) => revision));
-    await waitUntil(`the watch at revision ${last}`, () => {
-      watch.check();
-      return watch.revisions.last >= last;
-    });
-    await watch.stop();
-    watch.check();
-    for (const reason of watch.cancelReasons) assert.match(reason, /leader/);
-    ledger.verifyEvents((revision) =>
-      watch.revisions.at(revision).map((change) => [change.key, change.stored?.value]),
-    );
   }
 }

@@ -31,11 +31,11 @@ export async function join(cleanup: Cleanup, report: Report, options: JoinOption
   const { newcomer: program, newcomerFlags: flags, catchUp } = options;
   const proof = await Proof.start(cleanup, report, options);
   await proof.progress(catchUp === 'snapshot' ? WRITES_BEFORE_JOIN : WRITES_STILL_IN_LOG);
-  if (catchUp === 'log') await proof.ledger.stop();
+  if (catchUp === 'log') await proof.workload.stop();
   const [first, second] = proof.cluster.members;
   assert.ok(first !== undefined && second !== undefined);
   const member = await proof.join('newcomer', { program, flags });
-  proof.ledger.start();
+  proof.workload.start();
   await report.step(`newcomer has caught up by ${catchUp}`, async () => {
     const counted = await snapshotsCounted(proof.cluster.members);
     assert.equal(counted.length > 0, catchUp === 'snapshot', counted.join('\n'));
@@ -150,7 +150,11 @@ export async function loseLeaders(
 ): Promise<void> {
   const proof = await Proof.start(cleanup, report, options);
   const { members } = proof.cluster;
-  const leaders = new LostLeaders(members, ({ program }) => program === options.own);
+  const leaders = new LostLeaders(
+    proof.workload,
+    members,
+    ({ program }) => program === options.own,
+  );
   for (const leader of members.slice(0, 2)) {
     for (const loss of ['killed', 'restarted', 'silenced'] as const) {
       await proof.lead(leader);
@@ -162,7 +166,7 @@ export async function loseLeaders(
     }
   }
   await proof.finish();
-  await report.step('no write was applied twice, on no member', () => leaders.verify());
+  leaders.requireAlive();
 }
 
 interface GoDownOptions extends ProofOptions {

@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util';
 import { removeDirectory } from '../../support/directories.js';
 import type { FileSystem } from '../../support/loop-disk.js';
 import { seed } from '../../support/seed.js';
-import { LostWritesError } from './clients.js';
+import { LostWritesError } from '../../support/workload/checker.js';
 import { CONTROL, FAULTS, SCENARIOS, type Scenario } from './scenarios.js';
 import { Tally } from './tally.js';
 import { Trial, type TrialOptions } from './trial.js';

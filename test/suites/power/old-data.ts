@@ -7,12 +7,13 @@ import { Auth } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Dice } from '../../support/dice.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import type { GrpcCallOptions } from '../../support/grpc.js';
-import { Ledger, type Writable } from '../../support/ledger.js';
 import { testDataPath } from '../../support/repository.js';
+import { Checker } from '../../support/workload/checker.js';
+import { type Target, Workload } from '../../support/workload/workload.js';
 import type { Clients } from './clients.js';
 import type { PoweredMachine } from './machine.js';
 
-const WRITERS = 3;
+const WORKERS = 5;
 const WRITES_BEFORE_FAILURE = 200;
 /** They name the member, or change with time. */
 const VARYING = ['header', 'cluster_id', 'member_id', 'revision', 'raft_term', 'ttl'];
@@ -20,19 +21,21 @@ const PATIENCE = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' }
 
 /**
  * The clients of a member that an earlier version has left (`test/data/promises`). They expect that version's answers,
- * and add keys of their own. `MixedClients` cannot serve here: they must have seen every revision.
+ * and add keys of their own. A lease or a compaction would change those answers.
  */
 export class OldDataClients implements Clients {
   login: GrpcCallOptions = {};
   readonly #recorded: { login: string[]; answers: Record<string, unknown> };
   /** The member in its latest verified run. */
-  readonly #voters: Writable[] = [];
-  readonly #dice: Dice;
-  #ledger: Ledger | undefined;
+  readonly #voters: Target<EtcdClient>[] = [];
+  readonly #workload: Workload;
+  readonly #checker: Checker;
+  #runs = 0;
 
   /** Puts the data directory of that commit on the machine. */
   constructor(commit: string, { disk, dataDirectory }: PoweredMachine, dice: Dice) {
-    this.#dice = dice;
+    this.#workload = new Workload({ voters: this.#voters }, dice, { workers: WORKERS });
+    this.#checker = new Checker(this.#workload, dice, { isShared: true });
     const archive = testDataPath('promises', commit, 'data.tar.gz');
     execFileSync('tar', ['-xzf', archive, '-C', disk.mountPoint, 'killed', 'answers.json']);
     renameSync(join(disk.mountPoint, 'killed'), dataDirectory);
@@ -41,18 +44,16 @@ export class OldDataClients implements Clients {
   }
 
   get acknowledged(): number {
-    return this.#ledger?.acknowledged.length ?? 0;
+    return this.#workload.acknowledgedWrites;
   }
 
   /** Writes to the member that was verified last. */
   async write(): Promise<void> {
-    this.#ledger ??= new Ledger({ voters: this.#voters }, this.#dice, WRITERS);
-    this.#ledger.start();
-    await this.#ledger.progress(WRITES_BEFORE_FAILURE);
+    await this.#workload.start().progress(WRITES_BEFORE_FAILURE);
   }
 
   async stop(): Promise<void> {
-    await this.#ledger?.stop();
+    await this.#workload.stop();
     this.#voters.pop()?.client.close();
   }
 
@@ -65,18 +66,20 @@ export class OldDataClients implements Clients {
       }
       const voter = await this.#connect(machine);
       this.#voters.push(voter);
-      await this.#ledger?.verify(voter);
+      if (this.#runs === 1) await this.#checker.adopt(voter);
+      await this.#checker.verify([voter]);
+      this.#checker.settle();
     }
   }
 
-  async #connect({ name, clientAddress }: PoweredMachine): Promise<Writable> {
+  async #connect({ name, clientAddress }: PoweredMachine): Promise<Target<EtcdClient>> {
     const client = new EtcdClient(clientAddress);
     if (this.#recorded.login.length > 0) {
       const root = { name: 'root', password: 'secret' };
       const { token } = await client.call(Auth.methods.authenticate, root);
       this.login = { metadata: { token } };
     }
-    return { name, client, login: this.login, isServing: true };
+    return { life: `${name}#${++this.#runs}`, client, login: this.login };
   }
 
   /** What etcdctl prints, errors included. */

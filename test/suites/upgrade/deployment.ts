@@ -6,16 +6,19 @@ import { CleanupList } from '../../support/cleanup.js';
 import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { GrpcError } from '../../support/grpc.js';
-import { Ledger } from '../../support/ledger.js';
 import { freePlace, initialClusterFlag } from '../../support/machine.js';
 import { seed } from '../../support/seed.js';
 import { waitUntil } from '../../support/wait.js';
+import { Checker } from '../../support/workload/checker.js';
+import { KEYS } from '../../support/workload/mix.js';
+import { Workload } from '../../support/workload/workload.js';
 import { type Loss, LostLeaders } from '../interop/lost-leaders.js';
 import { peerHash } from '../interop/peer-hash.js';
 import { type Findings, getJson, orNothing, type Timeline, UpgradedMachine } from './machine.js';
 import { CURRENT, type Release } from './releases.js';
 
-const WRITERS = 3;
+/** The machines do not name their runs, and serializable reads may go back from one to the next. */
+const LOAD = { workers: 3, mix: { ...KEYS, serializableGet: 0 } };
 /** Writes after the snapshot, which a restore must undo. So many that the old Raft log stays the longer one. */
 const ACCIDENT = { prefix: 'accident/', writes: 300 };
 /** A member without a leader campaigns several times in this time. */
@@ -26,15 +29,27 @@ export class Deployment {
   readonly voters: readonly [UpgradedMachine, UpgradedMachine, UpgradedMachine];
   readonly #test: TestContext;
   readonly #directory: string;
-  readonly #ledger: Ledger;
+  readonly #workload: Workload;
+  readonly #checker: Checker;
   readonly #lostLeaders: LostLeaders<UpgradedMachine>;
 
   private constructor(t: TestContext, directory: string, machines: Deployment['voters']) {
     this.voters = machines;
     this.#test = t;
     this.#directory = directory;
-    this.#ledger = new Ledger(this, new Dice(seed), WRITERS);
-    this.#lostLeaders = new LostLeaders(machines, ({ release }) => release === CURRENT);
+    const serving = {
+      get voters() {
+        return machines.filter(({ isServing }) => isServing);
+      },
+    };
+    const dice = new Dice(seed);
+    this.#workload = new Workload(serving, dice, LOAD).start();
+    this.#checker = new Checker(this.#workload, dice, { isShared: true });
+    this.#lostLeaders = new LostLeaders(
+      this.#workload,
+      machines,
+      ({ release }) => release === CURRENT,
+    );
   }
 
   /** Starts a cluster of `release`, and runs `scenario` on it. If that fails, it prints the members' logs. */
@@ -54,7 +69,7 @@ export class Deployment {
       each.hasShortLog = hasShortLog;
       cleanup.after(() => each.end());
     }
-    cleanup.after(() => deployment.#ledger.stop());
+    cleanup.after(() => deployment.#workload.stop());
     try {
       await Promise.all(machines.map((each) => each.start()));
       await deployment.progress();
@@ -74,7 +89,7 @@ export class Deployment {
 
   /** Waits until so many more writes are acknowledged, and each serving member has them. */
   async progress(writes = 50): Promise<void> {
-    await this.#ledger.progress(writes);
+    await this.#workload.progress(writes);
     for (const each of this.#serving) await each.untilReadable();
   }
 
@@ -118,8 +133,8 @@ export class Deployment {
   /** Pauses the writers until the restore, saves a snapshot, and then writes what the restore must undo. */
   async saveBeforeAccident(source: UpgradedMachine): Promise<string> {
     const file = join(this.#directory, 'backup.db');
-    await this.#ledger.stop();
-    await source.untilReadable();
+    await this.#workload.stop();
+    await this.#checker.verify([source]);
     await source.release.run(
       'etcdctl',
       `--endpoints=${source.clientUrl}`,
@@ -155,6 +170,7 @@ export class Deployment {
       );
     }
     await Promise.all(machines.map((each) => each.start()));
+    await this.#checker.adopt(machines[0] ?? assert.fail('no machine is restored'));
     await this.verify();
   }
 
@@ -213,19 +229,19 @@ export class Deployment {
 
   /** Each serving member has exactly the acknowledged writes, none of an accident, and the same history. */
   async verify(): Promise<void> {
-    await this.#ledger.stop();
+    await this.#workload.stop();
     let revision: number | undefined;
     const hashes = new Set<number>();
     for (const each of this.#serving) {
       await each.untilReadable();
-      await this.#ledger.verify(each);
+      await this.#checker.verify([each]);
       const { kvs } = await each.client.range(ACCIDENT.prefix);
       assert.equal(kvs.length, 0, `${each.name} has writes from after the snapshot`);
       revision ??= await each.client.put('hashed', 'now');
       hashes.add(await peerHash(each, revision));
     }
     assert.equal(hashes.size, 1, `the hashes at revision ${revision}`);
-    this.#ledger.start();
+    this.#workload.start();
   }
 
   /** Waits until these members report one and the same timeline id. */
@@ -258,10 +274,7 @@ export class Deployment {
     await Promise.all(this.voters.map((each) => each.stop()));
     await Promise.all(this.voters.map((each) => each.start()));
     assert.equal((await this.#assertHealthy()).id, timeline.id);
-    const { acknowledged, openOutcomes } = this.#ledger;
-    this.#test.diagnostic(
-      `${acknowledged.length} writes acknowledged, ${openOutcomes} open; timeline of kind ${timeline.kind}`,
-    );
+    this.#test.diagnostic(`timeline of kind ${timeline.kind}; ${this.#workload.summary}`);
     return timeline;
   }
 
@@ -269,7 +282,7 @@ export class Deployment {
     assert.equal(this.#serving.filter(({ release }) => release === CURRENT).length, 3);
     await this.progress();
     await this.verify();
-    await this.#lostLeaders.verify();
+    this.#lostLeaders.requireAlive();
     const timeline = await this.commonTimeline(this.voters);
     for (const { name, client, clientUrl } of this.voters) {
       await client.put(`through/${name}`, 'served');

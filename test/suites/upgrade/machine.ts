@@ -48,6 +48,10 @@ export class UpgradedMachine extends Machine {
     this.release = release;
   }
 
+  get life(): string {
+    return `${this.name} (${this.release.name})`;
+  }
+
   /** The end of the log of its last run. */
   get output(): string {
     return this.member.output;

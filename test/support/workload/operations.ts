@@ -1,4 +1,6 @@
-/** What clients ask a cluster and are told, as the checkers need it. */
+/** What clients ask and are told, as the checker needs it. Values are in the form of `values.ts`. */
+import type { GrpcError } from '../grpc.js';
+import type { StoredValue } from './revisions.js';
 
 /** A condition of a transaction: the key holds this value (undefined: it does not exist). */
 export interface Compare {
@@ -10,12 +12,15 @@ export interface Compare {
 export interface Write {
   readonly key: string;
   readonly value: string | undefined;
+  /** Of a put. */
+  readonly lease?: bigint;
+  /** A delete takes all keys in [key, end). */
+  readonly end?: string;
 }
 
 /**
  * One request. If all compares hold, the writes are made; if not, the compared keys are read. A
- * request without writes reads `reads`. Values that are put are used once in a whole test, so a
- * value names its request; a request that deletes puts something, too.
+ * request without writes reads `reads`. A key gets each value once in a whole test, so a put names its request.
  */
 export interface Request {
   readonly compares: readonly Compare[];
@@ -25,20 +30,13 @@ export interface Request {
   readonly isSerializable: boolean;
 }
 
-/** What an answer says of a key that exists. */
-export interface StoredValue {
-  readonly value: string;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-}
-
 /** What the server answered. */
 export interface Answer {
   /** The header's: of the write, or that which was read. */
   readonly revision: number;
   /** The compares held (also if there are none). */
   readonly succeeded: boolean;
+  readonly deletedKeys: number;
   /** By key, of `reads` or of the keys whose compares failed; undefined for keys that do not exist. */
   readonly read: ReadonlyMap<string, StoredValue | undefined>;
 }
@@ -52,20 +50,36 @@ export interface Operation {
   readonly calledAtMs: number;
   /** `Infinity` while there is no answer, and when there came an error instead. */
   returnedAtMs: number;
-  /** Undefined: it may have happened, may still happen, or may never happen. */
+  /** Without an answer or a refusal, it may have happened, may still happen, or may never happen. */
   answer: Answer | undefined;
+  error?: GrpcError;
+  /** The error says that the server did nothing. */
+  isRefused?: boolean;
 }
 
-/** The request wrote something, as far as its answer says. */
+/** A lease as its clients know it. */
+export interface KnownLease {
+  readonly id: bigint;
+  readonly ttlSeconds: number;
+  /** When the last acknowledged grant or renewal was sent: it lives for its TTL from there on. */
+  startedAtMs: number;
+  /** It is `gone` once a member has refused, revoked or missed it, and must then never come back. */
+  state: 'requested' | 'granted' | 'gone';
+  isRevokeRequested?: boolean;
+  /** The revision that deleted its keys when it ended. */
+  endRevision?: number;
+}
+
+export const isPut = ({ value }: Write): boolean => value !== undefined;
+
+/** The request made a revision, as far as its answer says. */
 export function hasWritten({ request, answer }: Operation): boolean {
-  return request.writes.length > 0 && answer?.succeeded === true;
+  return answer?.succeeded === true && (answer.deletedKeys > 0 || request.writes.some(isPut));
 }
 
-/** A short text of an operation for failure messages. */
-export function describe(operation: Operation): string {
-  const { client, life, request, answer, calledAtMs, returnedAtMs } = operation;
-  const read = answer && Object.fromEntries([...answer.read].map(([key, of]) => [key, of?.value]));
-  const answered = answer && { revision: answer.revision, succeeded: answer.succeeded, read };
-  const times = `${calledAtMs.toFixed(1)}..${returnedAtMs.toFixed(1)} ms`;
-  return `${client} at ${life}, ${times}: ${JSON.stringify(request)} -> ${JSON.stringify(answered)}`;
+/** JSON for failure messages. */
+export function show(what: unknown): string {
+  return JSON.stringify(what ?? null, (_, part) =>
+    typeof part === 'bigint' ? `${part}` : part instanceof Map ? [...part] : part,
+  );
 }
