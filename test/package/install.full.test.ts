@@ -7,7 +7,7 @@ import { startDemo } from '../cli/demo-run.js';
 import { requireProgram } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
 import { Workshop } from './clone.js';
-import { tryAlone, tryOffline } from './installed.js';
+import { PREPARE_WARNING, tryAlone, tryOffline } from './installed.js';
 
 const OTHER_MANAGERS = ['pnpm@10.34.10', 'yarn@1.22.22'];
 
@@ -46,8 +46,8 @@ test('a clone that was never built becomes a package', async (t) => {
     assert.equal(statSync(bundle).mtimeMs, builtMs);
   });
 
-  await t.test('npm installs it offline and without a warning', (t) =>
-    tryOffline(t, shop, archive),
+  await t.test('npm installs it offline, and warns only of prepare', (t) =>
+    tryOffline(t, shop, archive, PREPARE_WARNING),
   );
 
   await t.test('the advice of the demo works under npx', async (t) => {

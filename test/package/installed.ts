@@ -14,6 +14,10 @@ const TIMEOUT_MS = 800_000;
 /** Of settings that this machine has for its own npm. */
 const FOREIGN_WARNING = /^npm warn Unknown (?:env|user|global|builtin) config .*\n/gm;
 
+/** `npm pack` leaves `prepare` in the manifest. npm does not run it for a package, but warns of it. */
+export const PREPARE_WARNING =
+  /^npm warn install-scripts 1 package .*\n.* kvorum@\S+ \(prepare: .*\n(?:npm warn install-scripts.*\n){2}$/;
+
 const USE = `
   (async () => {
     const etcd = await startServer();
@@ -151,10 +155,15 @@ async function tryPrograms(t: TestContext, directory: string): Promise<void> {
 }
 
 /** Installs `kvorum` into the project `local`, and uses its programs, library and types. */
-export async function tryOffline(t: TestContext, shop: Workshop, archive: string): Promise<void> {
+export async function tryOffline(
+  t: TestContext,
+  shop: Workshop,
+  archive: string,
+  warning = /^$/,
+): Promise<void> {
   const offline = ['--offline', `--cache=${join(shop.directory, 'empty')}`, '--loglevel=warn'];
   const { program, stderr } = await shop.installLocally(archive, ...offline);
-  assert.equal(stderr.replace(FOREIGN_WARNING, ''), '');
+  assert.match(stderr.replace(FOREIGN_WARNING, ''), warning);
   const directory = join(shop.directory, 'local');
   const programs = readdirSync(join(directory, 'node_modules', '.bin'));
   assert.deepEqual(programs, ['etcd', 'etcdctl', 'etcdutl', 'kvorum']);
