@@ -67,7 +67,6 @@ export class MemberSnapshots {
         snapshotCount: options.snapshotCount,
         catchupEntries: options.snapshotCatchupEntries,
         maxWals: options.maxWals,
-        memoryBytes: options.logMemoryBytes,
       },
       {
         wal: log.wal,

@@ -85,17 +85,6 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
   readonly walSegmentBytes?: number;
   /** 0 or undefined: from the available memory; negative: none. */
   readonly quotaMemoryBytes?: number;
-  /**
-   * Sizes without a flag. The simulation lowers them, so that its small stores run the same code as
-   * large ones.
-   */
-  readonly checkpointDueBytes?: number;
-  readonly toleratedDeadBytes?: number;
-  readonly listLimitBytes?: number;
-  readonly logMemoryBytes?: number;
-  readonly maxUnappliedBytes?: number;
-  readonly batchesInFlight?: number;
-  readonly smallStoreBytes?: number;
   /** Without a flag. The simulation switches these off in some members, which then talk as an etcd does. */
   readonly fewerMessages?: boolean;
   readonly followerCommits?: boolean;

@@ -200,9 +200,9 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   #createPeerLink(): PeerLink {
     const { scope, logger, network, queries } = this.#dependencies;
     const { log, state } = this.#data;
-    const { compactHashCheckTimeMs, smallStoreBytes } = this.#options;
+    const { compactHashCheckTimeMs } = this.#options;
     const formats = new PeerFormats(
-      { memberId: log.memberId, comparesHashes: compactHashCheckTimeMs > 0, smallStoreBytes },
+      { memberId: log.memberId, comparesHashes: compactHashCheckTimeMs > 0 },
       { ...state, queries, clock: scope },
     );
     state.store.hashDemand = formats;

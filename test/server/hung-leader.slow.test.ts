@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { HealthReport, Intake, type MemberHealth } from '../../src/proto/generated/healthpb.js';
 import { type Message, MessageType, reportOf, withReport } from '../../src/raft/index.js';
-import type { ServerOptions } from '../../src/server/index.js';
 import { Health } from '../../src/server/leadership/health.js';
 import { PeerLink } from '../../src/server/peer-link.js';
 import { RaftDriver } from '../../src/server/replication/raft-driver.js';
@@ -12,6 +11,7 @@ import { DatabaseSnapshot } from '../../src/server/snapshots/database-snapshot.j
 import { Wal } from '../../src/storage/wal/index.js';
 import { instead } from '../sim/planted/plant.js';
 import { trap } from '../sim/planted/trap.js';
+import type { SimOptions } from '../sim/server-options.js';
 import { SimTransport } from '../sim/transport.js';
 import { key, SHORT_LOG, serverOf, start } from './sick-scene.js';
 
@@ -38,7 +38,7 @@ async function hangLeader({ cluster, leader, at }: Scene): Promise<void> {
 }
 
 /** The follower needs a snapshot, and its disk hangs although it has nothing to write. The leader's hangs too. */
-async function startWithTwoHungDisks(server: Partial<ServerOptions> = {}) {
+async function startWithTwoHungDisks(server: Partial<SimOptions> = {}) {
   const scene = await start({ ...SHORT_LOG, ...server });
   const { cluster, follower, third, load } = scene;
   const { memberId } = serverOf(follower);

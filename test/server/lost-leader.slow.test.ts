@@ -6,7 +6,6 @@ import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock, LockRequest } from '../../src/proto/generated/v3lockpb.js';
 import { type Message, MessageType, RawNode } from '../../src/raft/index.js';
 import { Admission } from '../../src/server/admission.js';
-import type { ServerOptions } from '../../src/server/index.js';
 import { LeaseForwarding } from '../../src/server/leases/lease-forwarding.js';
 import { Proposals } from '../../src/server/replication/proposals.js';
 import type { GuardedServer } from '../../src/start/guarded-server.js';
@@ -15,6 +14,7 @@ import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { instead } from '../sim/planted/plant.js';
 import { trap } from '../sim/planted/trap.js';
+import type { SimOptions } from '../sim/server-options.js';
 import { SimCluster } from '../start/sim-cluster.js';
 
 const PATIENT = { timeoutMs: 20_000 };
@@ -29,7 +29,7 @@ const IGNORES_STAMPS = instead(Admission.prototype, 'receive', {
   },
 });
 
-async function start(server: Partial<ServerOptions> = {}, seed = 1) {
+async function start(server: Partial<SimOptions> = {}, seed = 1) {
   const usual = { electionTicks: 10, preVote: true, snapshotCount: 100_000 };
   const cluster = await SimCluster.serving({ seed, server: { ...usual, ...server } });
   await cluster.run(1000);
@@ -308,7 +308,7 @@ test('Lock is not repeated after its client has given up', async () => {
 });
 
 /** Lease 7 can queue for a lock that another client holds. */
-async function withHeldLock(server: Partial<ServerOptions> = {}) {
+async function withHeldLock(server: Partial<SimOptions> = {}) {
   const parts = await start(server);
   const { cluster, third, at } = parts;
   await cluster.settle(at(third).call(Lease.methods.leaseGrant, { id: 7n, ttl: 60 }));

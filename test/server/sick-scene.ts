@@ -1,9 +1,9 @@
 /** Three simulated members, and a steady load that times its calls. */
 import assert from 'node:assert/strict';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import type { ServerOptions } from '../../src/server/index.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
+import type { SimOptions } from '../sim/server-options.js';
 import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
 
 export const MIB = 2 ** 20;
@@ -24,7 +24,7 @@ export const SHORT_LOG = {
 export const key = Buffer.from('key');
 export const serverOf = (machine: SimMachine) => machine.server ?? assert.fail(machine.name);
 
-export async function start(server: Partial<ServerOptions> = {}, rest: SimClusterOptions = {}) {
+export async function start(server: Partial<SimOptions> = {}, rest: SimClusterOptions = {}) {
   const usual = { electionTicks: 10, preVote: true, maxUnappliedBytes: 8 * MIB, ...SELDOM };
   const cluster = await SimCluster.serving({ ...rest, server: { ...usual, ...server } });
   await cluster.run(2000);

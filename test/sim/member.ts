@@ -26,6 +26,7 @@ import { BUCKET_URL, HIDDEN_STORAGE, type SimBucket } from './recovery/bucket.js
 import type { COMMANDS } from './recovery/coverage.js';
 import { mountFiles, SNAPSHOT_FILE } from './recovery/first-files.js';
 import type { Scheduler } from './scheduler.js';
+import { type SimOptions, useSizes } from './server-options.js';
 import type { SimWitness } from './witness.js';
 
 /** 18 December 2026, when nothing particular happens. */
@@ -71,7 +72,7 @@ export interface MachineOptions {
   readonly name: string;
   /** How fast its clock goes; 1 is right. */
   readonly clockRate: number;
-  readonly server: Omit<ServerOptions, 'name' | 'dataDir'>;
+  readonly server: SimOptions;
   /** Stands for `--initial-restore-url`. */
   readonly restorerOf?: ((disk: ProcessDisk, life: Life) => Restorer | undefined) | undefined;
 }
@@ -153,7 +154,7 @@ export class SimMachine {
   }
 
   /** The flags of its next process. */
-  get options(): ServerOptions {
+  get options(): ServerOptions & SimOptions {
     const given = {
       ...this.#options.server,
       name: this.name,
@@ -228,6 +229,7 @@ export class SimMachine {
   start(): void {
     if (this.isAlive || this.#isDisabled) return;
     this.failure = undefined;
+    useSizes(this.#options.server);
     mountFiles(this);
     this.lacksStore = this.isRepairing;
     const life = new Life(this.clock, this.#world.scheduler);

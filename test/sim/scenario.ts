@@ -1,7 +1,7 @@
-import type { ServerOptions } from '../../src/server/index.js';
 import { Dice } from '../support/dice.js';
 import { drawLimits, type Limits } from '../support/limits.js';
 import type { FaultName } from './faults.js';
+import type { SimOptions } from './server-options.js';
 import { AFTERSHOCKS, SMALL_THEMES, THEMES } from './themes.js';
 import { RESTLESS_FAULT_NAMES, UNWELL_FAULT_NAMES } from './unwell/faults.js';
 
@@ -87,7 +87,7 @@ export interface Scenario {
   /** Disks are lost and damaged without regard to the quorum. It needs `features`, be they none. */
   readonly hasDisasters?: boolean;
   /** Options that are not left to chance. */
-  readonly server?: Partial<ServerOptions>;
+  readonly server?: Partial<SimOptions>;
   /** The knobs that are small. In a bias: those that are not left to chance. */
   readonly limits?: Limits;
 }

@@ -1,10 +1,33 @@
 import type { ServerOptions } from '../../src/server/index.js';
 import type { Dice } from '../support/dice.js';
+import { changeLimits } from '../support/limits.js';
+
+/** The knobs that every simulated cluster draws, since its stores are small, by their names in a scenario. */
+const SIZE_KNOBS = {
+  batchesInFlight: 'proposals.BATCHES_IN_FLIGHT',
+  toleratedDeadBytes: 'defaults.TOLERATED_DEAD_BYTES',
+  listLimitBytes: 'open-store.DEFAULT_LIST_LIMIT_BYTES',
+  checkpointDueBytes: 'defaults.CHECKPOINT_DUE_BYTES',
+  logMemoryBytes: 'log-truncator.MEMORY_BYTES',
+  maxUnappliedBytes: 'append-gate.MAX_UNAPPLIED_BYTES',
+  smallStoreBytes: 'peer-formats.SMALL_STORE_BYTES',
+} as const;
+
+type Size = keyof typeof SIZE_KNOBS;
+
+/** What all members of a simulated cluster share. */
+export type SimOptions = Omit<ServerOptions, 'name' | 'dataDir'> & Readonly<Record<Size, number>>;
+
+/** Knobs belong to the process, so clusters of different sizes cannot run at the same time. */
+export function useSizes(options: SimOptions): void {
+  const sizes = Object.keys(SIZE_KNOBS) as Size[];
+  changeLimits(Object.fromEntries(sizes.map((size) => [SIZE_KNOBS[size], options[size]])));
+}
 
 /** How all members of a cluster are started: usual values, and small ones that make rare things frequent. */
 export function serverOptions(
   dice: Dice,
-): Omit<ServerOptions, 'name' | 'dataDir' | 'initialMembers' | 'advertisePeerUrls'> {
+): Omit<SimOptions, 'initialMembers' | 'advertisePeerUrls'> {
   return {
     walDir: '',
     initialClusterState: 'new',

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import type { LogFields, Logger } from '../../src/base/logger.js';
 import type { Member } from '../../src/membership/index.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import type { ServerOptions } from '../../src/server/index.js';
 import { SimClient } from '../sim/client.js';
 import { Invariants } from '../sim/invariants.js';
 import { type MachineOptions, SimMachine } from '../sim/member.js';
 import { SimNetwork } from '../sim/network.js';
 import { SimBucket } from '../sim/recovery/bucket.js';
 import { Scheduler } from '../sim/scheduler.js';
+import type { SimOptions } from '../sim/server-options.js';
 import { serverOptions } from '../sim/server-options.js';
 import { ServiceCheck } from '../sim/service.js';
 import { SimWitness } from '../sim/witness.js';
@@ -23,7 +23,7 @@ export interface SimClusterOptions extends Pick<MachineOptions, 'restorerOf'> {
   /** `restores`: it is also the optional `--initial-restore-url`. */
   readonly backup?: 'saves' | 'restores';
   readonly hasWitness?: boolean;
-  readonly server?: Partial<ServerOptions>;
+  readonly server?: Partial<SimOptions>;
 }
 
 /** Members with `--auto-replace` in virtual time, which the test starts itself. */

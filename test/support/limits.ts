@@ -48,6 +48,11 @@ export function useLimits(limits: Limits): () => void {
   return () => set(before);
 }
 
+/** Like {@link useLimits}, but the other knobs keep their values. */
+export function changeLimits(limits: Limits): void {
+  useLimits({ ...current(), ...limits });
+}
+
 /**
  * Makes about `percent` of the knobs small, beside those that are `given`. Each has dice of its own, so a new knob
  * leaves the others as they were.

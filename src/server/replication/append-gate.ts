@@ -27,11 +27,6 @@ export const MAX_WAITING_APPEND_BYTES = knob(
   [200, 1000, 4000],
 );
 
-export interface AppendGateOptions {
-  /** See {@link MAX_UNAPPLIED_BYTES}. */
-  readonly maxUnappliedBytes?: number | undefined;
-}
-
 /** The disk space of a follower. */
 export interface AppendRoom {
   /** After true, the entries are written. After false, it is asked again at each tick, and more often under load. */
@@ -63,7 +58,6 @@ export interface AppendGateDependencies {
  *    an empty one that follows them, and the leader sends them again.
  */
 export class AppendGate {
-  readonly #maxUnappliedBytes: number;
   readonly #maxWaitingBytes: number;
   readonly #dependencies: AppendGateDependencies;
   /** Consecutive appends of one term. */
@@ -75,9 +69,8 @@ export class AppendGate {
   /** The end of the last append that was dropped. */
   #dropped: Pick<Message, 'index' | 'logTerm'> | undefined;
 
-  constructor(options: AppendGateOptions, dependencies: AppendGateDependencies) {
-    this.#maxUnappliedBytes = options.maxUnappliedBytes ?? MAX_UNAPPLIED_BYTES.value;
-    this.#maxWaitingBytes = Math.min(MAX_WAITING_APPEND_BYTES.value, this.#maxUnappliedBytes);
+  constructor(dependencies: AppendGateDependencies) {
+    this.#maxWaitingBytes = Math.min(MAX_WAITING_APPEND_BYTES.value, MAX_UNAPPLIED_BYTES.value);
     this.#dependencies = dependencies;
   }
 
@@ -94,7 +87,7 @@ export class AppendGate {
   get aheadShare(): number {
     const { applies, durable, unapplied } = this.#dependencies;
     if (applies.index < durable.index) return 0;
-    return unapplied.sizeBytes / Math.min(this.#maxUnappliedBytes, MAX_COMMITTED_BYTES.value);
+    return unapplied.sizeBytes / Math.min(MAX_UNAPPLIED_BYTES.value, MAX_COMMITTED_BYTES.value);
   }
 
   /** Throws like {@link RawNode.step}. */
@@ -153,7 +146,7 @@ export class AppendGate {
 
   #hasMemoryFor({ logTerm, term }: Message): boolean {
     const { node, applies, durable, unapplied } = this.#dependencies;
-    if (unapplied.sizeBytes <= this.#maxUnappliedBytes && this.aheadShare <= 1) return true;
+    if (unapplied.sizeBytes <= MAX_UNAPPLIED_BYTES.value && this.aheadShare <= 1) return true;
     // Entries of earlier terms are committed only with one of the leader's term (Raft paper §5.4.2). If nothing else is
     // left to apply, waiting would free no memory.
     return logTerm < term && Math.min(applies.index, durable.index) >= node.committedIndex;

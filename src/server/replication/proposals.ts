@@ -48,7 +48,7 @@ const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
 export const MAX_BATCH_BYTES = knob('proposals.MAX_BATCH_BYTES', 16 * 1024 * 1024, [1, 200, 4000]);
 /** A busy leader spreads its waiting requests over about this many batches. */
-export const BATCHES_IN_FLIGHT = 8;
+export const BATCHES_IN_FLIGHT = knob('proposals.BATCHES_IN_FLIGHT', 8, [1, 2]);
 /** How long a batch may grow for that. After a burst, no further request may come. */
 export const MAX_COLLECTING_MS = knob('proposals.MAX_COLLECTING_MS', 5, [0]);
 /** How often to look for requests that have timed out. */
@@ -68,8 +68,6 @@ export interface ProposalOptions {
   readonly maxWaitingBytes: number;
   /** Accept revocations of leases even when other requests are refused because there are too many. */
   readonly prefersLeaseEnds?: boolean;
-  /** Default {@link BATCHES_IN_FLIGHT}. */
-  readonly batchesInFlight?: number | undefined;
 }
 
 export interface ProposalDependencies {
@@ -328,7 +326,7 @@ export class Proposals {
    */
   get #shouldCollect(): boolean {
     const { length } = this.#gathered;
-    const share = this.#waiting.size / (this.#options.batchesInFlight ?? BATCHES_IN_FLIGHT);
+    const share = this.#waiting.size / BATCHES_IN_FLIGHT.value;
     return length > 0 && length < share && this.#dependencies.driver.isAppendInFlight;
   }
 

@@ -22,18 +22,13 @@ import {
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
-import {
-  AppendGate,
-  type AppendGateOptions,
-  type AppendRoom,
-  type AppendStreams,
-} from './append-gate.js';
+import { AppendGate, type AppendRoom, type AppendStreams } from './append-gate.js';
 import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { DurableLog } from './durable-log.js';
 import { UnappliedBytes } from './unapplied-bytes.js';
 
-export interface RaftDriverOptions extends AppendGateOptions {
+export interface RaftDriverOptions {
   readonly tickMs: number;
 }
 
@@ -117,7 +112,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     const unapplied = new UnappliedBytes(() => Math.min(this.#applies.index, durable.index));
     const shared = { driver: this, applies: this.#applies, durable, unapplied };
     this.#appends = new AppendQueue({ memberId: node.id }, { ...shared, storage, wal });
-    this.#gate = new AppendGate(options, { ...shared, node, appends: this.#appends, room });
+    this.#gate = new AppendGate({ ...shared, node, appends: this.#appends, room });
   }
 
   /**

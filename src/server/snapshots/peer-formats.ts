@@ -1,11 +1,12 @@
 import type { Clock } from '../../base/clock.js';
+import { knob } from '../../base/knob.js';
 import { Scope } from '../../base/scope.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries, MemberFacts } from '../../peer/index.js';
 import { DATA_FORMAT } from '../../storage/backend/index.js';
 
 /** A store this small is read in a moment, so its compactions keep their hashes as etcd's do. */
-const SMALL_STORE_BYTES = 4 << 20;
+const SMALL_STORE_BYTES = knob('peer-formats.SMALL_STORE_BYTES', 4 << 20, [0]);
 /** A compaction does not wait longer for a member that hangs. */
 const ANSWER_WITHIN_MS = 500;
 
@@ -13,8 +14,6 @@ export interface PeerFormatsOptions {
   readonly memberId: bigint;
   /** This member compares the hashes of compactions (`CompactHashCheck`). */
   readonly comparesHashes: boolean;
-  /** Stores up to this size keep the hashes of their compactions; default 4 MiB. */
-  readonly smallStoreBytes?: number | undefined;
 }
 
 export interface PeerFormatsDependencies {
@@ -52,9 +51,9 @@ export class PeerFormats {
    * would.
    */
   async areHashesWanted(): Promise<boolean> {
-    const { memberId, comparesHashes, smallStoreBytes = SMALL_STORE_BYTES } = this.#options;
+    const { memberId, comparesHashes } = this.#options;
     const { cluster, backend } = this.#dependencies;
-    if (comparesHashes || backend.liveBytes <= smallStoreBytes) return true;
+    if (comparesHashes || backend.liveBytes <= SMALL_STORE_BYTES.value) return true;
     const answers = cluster
       .membersExcept(memberId)
       .map(async ({ id }) => [id, await this.#needsHashes(id)] as const);

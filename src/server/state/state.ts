@@ -56,7 +56,6 @@ export function openBackend(
       path: backendDirectory(options.dataDir),
       batchIntervalMs: options.backendBatchIntervalMs,
       batchLimit: options.backendBatchLimit,
-      ...(options.listLimitBytes && { listLimitBytes: options.listLimitBytes }),
     },
     {
       clock: dependencies.clock,
@@ -78,14 +77,15 @@ export type StateOptions = Pick<
   | 'maxLearners'
   | 'quotaBackendBytes'
   | 'quotaMemoryBytes'
-  | 'checkpointDueBytes'
-  | 'toleratedDeadBytes'
   | 'tokens'
   | 'backendCacheBytes'
   | 'compactionBatchLimit'
   | 'compactionSleepIntervalMs'
   | 'watchProgressNotifyIntervalMs'
->;
+> & {
+  /** Overrides the knob, for a store that needs a checkpoint at once. */
+  readonly checkpointDueBytes?: number;
+};
 
 /** Restores the state from the backend. */
 export async function restoreState(
@@ -136,7 +136,6 @@ export async function restoreState(
     {
       cacheSizeBytes: options.backendCacheBytes,
       ...(options.checkpointDueBytes && { checkpointDueBytes: options.checkpointDueBytes }),
-      ...(options.toleratedDeadBytes && { toleratedDeadBytes: options.toleratedDeadBytes }),
       compactionBatchLimit: options.compactionBatchLimit,
       compactionSleepIntervalMs: options.compactionSleepIntervalMs,
       watchProgressNotifyIntervalMs: options.watchProgressNotifyIntervalMs,

@@ -303,7 +303,7 @@ describe('Proposals, while an append is in flight,', () => {
     }
     return { ...created, append };
   }
-  const FEW = BATCHES_IN_FLIGHT;
+  const FEW = BATCHES_IN_FLIGHT.value;
 
   it('go at once if they are few', () => {
     assert.equal(createLoaded(FEW).batches.length, FEW);

@@ -20,6 +20,7 @@ import { type DriverOwner, RaftDriver } from '../../../src/server/replication/ra
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { useLimits } from '../../support/limits.js';
 import { turns, until } from '../../support/wait.js';
 
 /** A backend that has room when the test says so. */
@@ -66,10 +67,8 @@ async function createDriver(
     },
   };
   const paused = new Set<bigint>();
-  const driver = new RaftDriver(
-    { tickMs: 10, maxUnappliedBytes: 10_000 },
-    { node, storage, wal, backend, room, ...tools },
-  );
+  cleanup.after(useLimits({ 'append-gate.MAX_UNAPPLIED_BYTES': 10_000 }));
+  const driver = new RaftDriver({ tickMs: 10 }, { node, storage, wal, backend, room, ...tools });
   const applied: string[] = [];
   const sent: Message[] = [];
   driver.attach({

@@ -1,11 +1,11 @@
 /** Brings a cluster into the state in which a plan begins. */
 import assert from 'node:assert/strict';
 import { KV, Lease, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
-import type { ServerOptions } from '../../../src/server/index.js';
 import { SimCluster } from '../../start/sim-cluster.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import { Operator } from '../operator.js';
+import type { SimOptions } from '../server-options.js';
 import {
   LEASE_SECONDS,
   type Plan,
@@ -15,7 +15,7 @@ import {
 
 const MIB = 2 ** 20;
 /** The defaults, where the simulation would draw values that change who leads or how long a call takes. */
-const SERVER: Partial<ServerOptions> = {
+const SERVER: Partial<SimOptions> = {
   electionTicks: 10,
   preVote: true,
   autoReplace: false,
