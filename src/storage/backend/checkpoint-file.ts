@@ -121,28 +121,24 @@ export class CheckpointFile {
   async *read(): AsyncGenerator<Buffer, void> {
     if (await this.#disk.exists(this.#partPath)) await this.#disk.removeTree(this.#partPath);
     if (!(await this.#disk.exists(this.#path))) return;
-    const file = await this.#disk.open(this.#path, 'read');
-    try {
-      const sizeBytes = await file.sizeBytes();
-      const readAt = async (position: number, lengthBytes: number): Promise<Buffer> => {
-        if (position + lengthBytes > sizeBytes) throw this.#refusal('is cut off');
-        const bytes = Buffer.allocUnsafe(lengthBytes);
-        await readFully(file, bytes, position);
-        return bytes;
-      };
-      let crc = 0;
-      for (let position = 0; position < sizeBytes;) {
-        const frame = await readAt(position, FRAME_BYTES);
-        const block = await readAt(position + FRAME_BYTES, frame.readUInt32BE(0));
-        crc = crc32c(block, crc);
-        if (crc !== frame.readUInt32BE(4)) throw this.#refusal('has a wrong checksum');
-        position += FRAME_BYTES + block.length;
-        yield block;
-      }
-      if (!this.isSealed(sealOf(sizeBytes, crc))) throw this.#refusal("is not this store's");
-    } finally {
-      await file.close();
+    await using file = await this.#disk.open(this.#path, 'read');
+    const sizeBytes = await file.sizeBytes();
+    const readAt = async (position: number, lengthBytes: number): Promise<Buffer> => {
+      if (position + lengthBytes > sizeBytes) throw this.#refusal('is cut off');
+      const bytes = Buffer.allocUnsafe(lengthBytes);
+      await readFully(file, bytes, position);
+      return bytes;
+    };
+    let crc = 0;
+    for (let position = 0; position < sizeBytes;) {
+      const frame = await readAt(position, FRAME_BYTES);
+      const block = await readAt(position + FRAME_BYTES, frame.readUInt32BE(0));
+      crc = crc32c(block, crc);
+      if (crc !== frame.readUInt32BE(4)) throw this.#refusal('has a wrong checksum');
+      position += FRAME_BYTES + block.length;
+      yield block;
     }
+    if (!this.isSealed(sealOf(sizeBytes, crc))) throw this.#refusal("is not this store's");
   }
 
   /** The file as it is now, whatever replaces it; undefined if there is none. */

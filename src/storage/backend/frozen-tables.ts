@@ -96,12 +96,8 @@ export class FrozenTables implements FrozenFiles {
 
   async *#contentOf(name: string, sizeBytes: number, buffer: Buffer): AsyncGenerator<Buffer> {
     this.#assertOpen();
-    const file = await this.#tables.disk.open(join(this.#tables.path, name), 'read');
-    try {
-      yield* contentOf(file, sizeBytes, buffer);
-    } finally {
-      await file.close();
-    }
+    await using file = await this.#tables.disk.open(join(this.#tables.path, name), 'read');
+    yield* contentOf(file, sizeBytes, buffer);
   }
 
   /**

@@ -82,13 +82,9 @@ export class IncomingFiles {
   }
 
   async #write(path: string, bytes: Buffer): Promise<void> {
-    const file = await this.#disk.open(path, 'create');
-    try {
-      await promised((done) => file.write(bytes, bytes.length, 0, done));
-      this.#writingBytes -= bytes.length;
-      await promised((done) => file.sync(done));
-    } finally {
-      await file.close();
-    }
+    await using file = await this.#disk.open(path, 'create');
+    await promised((done) => file.write(bytes, bytes.length, 0, done));
+    this.#writingBytes -= bytes.length;
+    await promised((done) => file.sync(done));
   }
 }

@@ -128,11 +128,10 @@ export class Views {
     // The views that were asked for earlier open with this flush.
     await new Promise((flushed) => queue.whenFlushed(flushed));
     if (this.#reading.size > 0) {
-      let cancel = (): void => {};
-      await new Promise<void>((resolve) => {
-        this.#onNoneReading = resolve;
-        cancel = clock.setTimeout(resolve, this.#waitMs);
-      });
+      const { promise: isOver, resolve } = Promise.withResolvers<void>();
+      this.#onNoneReading = resolve;
+      const cancel = clock.setTimeout(resolve, this.#waitMs);
+      await isOver;
       cancel();
     }
     for (const view of this.#reading.keys()) this.#reading.set(view, true);

@@ -281,10 +281,8 @@ export class WriteQueue {
   }
 
   #pause(): () => void {
-    let resume = (): void => {};
-    const pause = new Promise<void>((resolve) => {
-      resume = resolve;
-    }).then(() => void this.#pauses.delete(pause));
+    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
+    const pause = resumed.then(() => void this.#pauses.delete(pause));
     this.#pauses.add(pause);
     return resume;
   }

@@ -58,12 +58,8 @@ export async function logSizeBytes(disk: Disk, path: string): Promise<number> {
 export async function syncLogs(disk: Disk, path: string): Promise<void> {
   for (const { name } of await listLogs(disk, path)) {
     try {
-      const file = await disk.open(join(path, name), 'write');
-      try {
-        await promised((done) => file.sync(done));
-      } finally {
-        await file.close();
-      }
+      await using file = await disk.open(join(path, name), 'write');
+      await promised((done) => file.sync(done));
     } catch (error) {
       // If a log is missing, its data is in a table, which LevelDB syncs before it deletes the log.
       if (!hasCode(error, 'ENOENT')) throw error;
@@ -113,13 +109,9 @@ export async function repairLogs(reader: ManifestReader, logger: Logger): Promis
 
 /** Truncates a file durably. */
 export async function cutFile(disk: Disk, path: string, sizeBytes: number): Promise<void> {
-  const file = await disk.open(path, 'write');
-  try {
-    await file.truncate(sizeBytes);
-    await promised((done) => file.sync(done));
-  } finally {
-    await file.close();
-  }
+  await using file = await disk.open(path, 'write');
+  await file.truncate(sizeBytes);
+  await promised((done) => file.sync(done));
 }
 
 /**
@@ -192,14 +184,10 @@ async function* readChunks(
   path: string,
   chunkBytes: number,
 ): AsyncGenerator<Uint8Array> {
-  const file = await disk.open(path, 'read');
-  try {
-    const sizeBytes = await file.sizeBytes();
-    const buffer = new Uint8Array(Math.min(chunkBytes, sizeBytes));
-    for (let position = 0; position < sizeBytes; position += buffer.length) {
-      yield buffer.subarray(0, await readFully(file, buffer, position));
-    }
-  } finally {
-    await file.close();
+  await using file = await disk.open(path, 'read');
+  const sizeBytes = await file.sizeBytes();
+  const buffer = new Uint8Array(Math.min(chunkBytes, sizeBytes));
+  for (let position = 0; position < sizeBytes; position += buffer.length) {
+    yield buffer.subarray(0, await readFully(file, buffer, position));
   }
 }

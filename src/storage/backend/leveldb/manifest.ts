@@ -133,21 +133,17 @@ export class ManifestReader implements TableSource {
   }
 
   async #readEdits(path: string): Promise<void> {
-    const file = await this.disk.open(path, 'read');
-    try {
-      const sizeBytes = await file.sizeBytes();
-      let chunkBytes = this.#chunkBytes;
-      while (this.#offset < sizeBytes) {
-        const start = this.#offset - (this.#offset % BLOCK_BYTES);
-        const buffer = new Uint8Array(Math.min(chunkBytes, sizeBytes - start));
-        const chunk = buffer.subarray(0, await readFully(file, buffer, start));
-        const isLast = start + chunk.length >= sizeBytes || chunkBytes >= MAX_EDIT_BYTES;
-        if (this.#apply(chunk, start)) chunkBytes = this.#chunkBytes;
-        else if (isLast) return;
-        else chunkBytes *= 2;
-      }
-    } finally {
-      await file.close();
+    await using file = await this.disk.open(path, 'read');
+    const sizeBytes = await file.sizeBytes();
+    let chunkBytes = this.#chunkBytes;
+    while (this.#offset < sizeBytes) {
+      const start = this.#offset - (this.#offset % BLOCK_BYTES);
+      const buffer = new Uint8Array(Math.min(chunkBytes, sizeBytes - start));
+      const chunk = buffer.subarray(0, await readFully(file, buffer, start));
+      const isLast = start + chunk.length >= sizeBytes || chunkBytes >= MAX_EDIT_BYTES;
+      if (this.#apply(chunk, start)) chunkBytes = this.#chunkBytes;
+      else if (isLast) return;
+      else chunkBytes *= 2;
     }
   }
 

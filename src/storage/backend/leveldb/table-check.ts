@@ -56,12 +56,8 @@ export async function verifyTableBytes(table: TableBytes, path: string): Promise
 
 /** {@link verifyTableBytes} for a file. */
 export async function verifyTable(disk: Disk, path: string): Promise<void> {
-  const file = await disk.open(path, 'read');
-  try {
-    await verifyTableBytes(await bytesOfFile(file), path);
-  } finally {
-    await file.close();
-  }
+  await using file = await disk.open(path, 'read');
+  await verifyTableBytes(await bytesOfFile(file), path);
 }
 
 /** The key in a damaged record, where most of the bytes are the value's. */
