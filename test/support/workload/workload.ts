@@ -132,14 +132,15 @@ export class Workload {
     return times.reduce((most, atMs, at) => Math.max(most, atMs - (times[at - 1] ?? atMs)), 0);
   }
 
-  /** The counts of operations and errors, for diagnostics. */
+  /** The counts of operations and errors since the last {@link settle}, for diagnostics. */
   get summary(): string {
     const failed = Map.groupBy(
       this.operations.flatMap(({ error }) => error?.message ?? []),
       (text) => text.replace(/^(DEADLINE_EXCEEDED|[^:]*: .{60}).*$/s, '$1'),
     );
     const errors = [...failed].map(([text, { length }]) => `; ${length} × ${text}`).join('');
-    return `${this.acknowledgedWrites} writes of ${this.operations.length} operations${errors}`;
+    const writes = this.operations.filter(hasWritten).length;
+    return `${writes} writes of ${this.operations.length} operations${errors}`;
   }
 
   /** Sends one request through a member and records it. Resolves to whether it was answered. */
