@@ -107,7 +107,8 @@ export class Checker {
     }
     if (this.#isShared) return true;
     await this.#verifyHashes(member, oldest, revision);
-    return await this.#verifyLeases(member, revision);
+    // Beside a workload without leases, a test may have its own.
+    return !this.#workload.options.mix?.grant || (await this.#verifyLeases(member, revision));
   }
 
   /** Returns the revision of the last compaction, or 0. Below it nothing is readable. */
