@@ -41,7 +41,9 @@ export class Proof {
     };
     this.workload = new Workload(serving, dice, { workers: WRITERS }).start();
     this.checker = new Checker(this.workload, dice, { isShared: true });
-    this.watch = new Watcher(serving, this.checker.revisions, dice, { leavesAfter: [500, 3000] });
+    // A compaction takes the previous values of events that are still on their way.
+    const options = { leavesAfter: [500, 3000], omitsPrevKv: true } as const;
+    this.watch = new Watcher(serving, this.checker.revisions, dice, options);
   }
 
   /** Bootstraps a cluster of three members. */
@@ -127,6 +129,8 @@ export class Proof {
       everyRequest.reconfigure(cluster, member),
     );
     await report.step(`${name}: defragmentation of all`, () => everyRequest.defragmentAll(cluster));
+    // The watch must not fall behind the compaction.
+    await this.watch.reach((await client.range('none')).header?.revision ?? 0);
     await report.step(
       `${name}: compaction`,
       () => everyRequest.compact(client),
