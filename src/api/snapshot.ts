@@ -120,28 +120,24 @@ class SnapshotCall implements StreamReceiver {
     const { backend, cluster, logger } = server;
     const startMs = clock.nowMs();
     const version = cluster.storageVersion ?? '';
-    const database = await DatabaseSnapshot.open(backend, this.#closed.signal);
-    try {
-      const { sizeBytes } = database;
-      const fields = {
-        'total-bytes': sizeBytes,
-        size: formatBytes(sizeBytes),
-        'storage-version': version,
-      };
-      logger?.info('sending database snapshot to client', fields);
-      const digest = createHash('sha256');
-      let remainingBytes = database.sizeBytes;
-      for await (const blob of database.lastBlocks()) {
-        digest.update(blob);
-        remainingBytes -= blob.length;
-        await this.#send({ remainingBytes, blob, version });
-      }
-      await this.#send({ remainingBytes: 0, blob: digest.digest(), version });
-      const took = formatDuration(clock.nowMs() - startMs);
-      logger?.info('successfully sent database snapshot to client', { ...fields, took });
-    } finally {
-      await database.close();
+    await using database = await DatabaseSnapshot.open(backend, this.#closed.signal);
+    const { sizeBytes } = database;
+    const fields = {
+      'total-bytes': sizeBytes,
+      size: formatBytes(sizeBytes),
+      'storage-version': version,
+    };
+    logger?.info('sending database snapshot to client', fields);
+    const digest = createHash('sha256');
+    let remainingBytes = database.sizeBytes;
+    for await (const blob of database.lastBlocks()) {
+      digest.update(blob);
+      remainingBytes -= blob.length;
+      await this.#send({ remainingBytes, blob, version });
     }
+    await this.#send({ remainingBytes: 0, blob: digest.digest(), version });
+    const took = formatDuration(clock.nowMs() - startMs);
+    logger?.info('successfully sent database snapshot to client', { ...fields, took });
   }
 
   /** Resolves when the next message may be sent; rejects when the client is gone. */

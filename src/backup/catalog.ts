@@ -24,7 +24,7 @@ const LISTED_SEGMENTS = knob('catalog.LISTED_SEGMENTS', 1000, [2]);
 export interface Timeline {
   readonly cluster: string;
   readonly name: string;
-  /** Undefined if kvorum 0.1.0 began this timeline. */
+  /** Undefined if the timeline has no lineage file, as in the oldest backups. */
   readonly lineage?: Lineage | undefined;
   readonly marks?: readonly WriterMark[] | undefined;
   /** Ascending by index. */
@@ -138,8 +138,8 @@ export async function readCatalog(
     let lineage = lineages.get(key);
     if (fullBackups.length === 0) return { ...timeline, lineage, marks };
     if (hasKeys(timeline)) clustersWithKeys.add(cluster);
-    // kvorum 0.1.0 wrote no lineage file. An empty timeline after one with keys is the only
-    // sign that it is unrelated.
+    // Without a lineage file, an empty timeline after one with keys is the only sign that it is
+    // unrelated.
     else if (clustersWithKeys.has(cluster)) lineage ??= { root: name, kind: 'unrelated' };
     return { ...timeline, lineage, marks };
   });

@@ -67,8 +67,8 @@ export async function* expiredFiles(
   const lineageFiles: string[] = [];
   for await (const file of listParsed(storage, clock, parseAnyName, cluster)) {
     if (file.timeline > kept.timeline) break;
-    // An empty store never expires older data. kvorum 0.1.0 did not mark the timeline of a
-    // cluster that restarted empty as unrelated.
+    // An empty store never expires older data: without a lineage file, nothing else shows that
+    // the cluster has restarted empty.
     if (file.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
     if ('lineage' in file)
       lineages.set(file.timeline, decisiveLineage(lineages.get(file.timeline), file.lineage));

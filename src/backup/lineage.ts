@@ -4,8 +4,7 @@
  * standbys and expiry use only the main lineage. So a cluster that has lost its data and restarted
  * empty does not displace the backup of that data.
  *
- * Each timeline has a file `line-…`, whose name identifies its lineage. kvorum 0.1.0 ignores
- * this file, and writes none.
+ * Each timeline has a file `line-…`, whose name identifies its lineage. The oldest backups lack it.
  */
 
 import { firstDirectoryOf, type TimelineName } from './file-names.js';

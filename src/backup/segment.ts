@@ -20,7 +20,7 @@ export interface Segment {
   /**
    * The writing member has recorded times since this entry. Earlier ones can have been written long
    * before the next mark, because the member was restarted before it could save them. Undefined if
-   * nobody knows, as in files of early builds.
+   * nobody knows, as in the oldest files.
    */
   readonly timedFrom?: number | undefined;
 }
@@ -119,7 +119,7 @@ export async function readSegment(storage: BackupStorage, file: BackupFile): Pro
   const end = part?.marks.find(({ index }) => index === file.index);
   const isWhole =
     part !== undefined &&
-    // Early builds did not write the origin.
+    // The oldest files have no origin.
     (part.origin === undefined || part.origin.equals(originOf(file))) &&
     file.sizeBytes === compressed.length &&
     (end === undefined || end.unixMs === file.unixMs) &&

@@ -80,7 +80,7 @@ export interface MemberLayout {
   readonly lineageFile: string;
   /** The size that `kvorum resize` has last asked this member for. */
   readonly sizeFile: string;
-  /** The term and index of its last entry at that time. kvorum 0.2.0 allows only a number in `sizeFile`. */
+  /** The term and index of its last entry at that time. */
   readonly sizeAskedFile: string;
   /**
    * While this file exists, the member does not start. The first line is empty after a removal, or
@@ -110,7 +110,7 @@ export interface Layout extends MemberLayout {
    */
   readonly replacedMember: string;
   readonly standbyDirectory: string;
-  /** Directories that interrupted restores leave behind; the second is from kvorum 0.1. */
+  /** Directories that interrupted restores leave behind. The second is only found, never written. */
   readonly unfinishedRestores: readonly string[];
 }
 

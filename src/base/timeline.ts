@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 
-/** `upgrade`: it was begun under an etcd or a kvorum up to early 0.3.0, and got its id later. */
+/** `upgrade`: it was begun without an id, as under an etcd, and got one later. */
 const KINDS = ['bootstrap', 'restore', 'force', 'move', 'upgrade'] as const;
 /** A member that has slept through more forks than this is taken for one of another timeline. */
 const MAX_ANCESTORS = 16;
@@ -22,7 +22,7 @@ export interface Timeline {
   readonly continued: number;
   /** The last entry that it shares with its parent; 0 if it has a log of its own. */
   readonly forkIndex: number;
-  /** Only 0.3.0 reads it, and may stop if its last write is older. So it is 0 for a restore, and otherwise `unixMs`. */
+  /** Nothing depends on its value, but other members refuse a record without it. 0 for a restore, and otherwise `unixMs`. */
   readonly forkUnixMs: number;
   /** The `--initial-cluster-token` of its cluster; empty if that is not known. */
   readonly token: string;
@@ -31,7 +31,7 @@ export interface Timeline {
   readonly index: number;
   readonly term: number;
   readonly revision: number;
-  /** Tells apart restores of different data with one revision. 0.3.0 drops it. */
+  /** Tells apart restores of different data with one revision. */
   readonly restoredHash?: number;
 }
 
@@ -92,7 +92,7 @@ export interface TimelineLabel {
   readonly id: string;
   /** See {@link tokenDigest}; empty if the token is not known. */
   readonly token: string;
-  /** Random, and new at each start of the member. Only Raft's requests have it, from 0.4.0 on. */
+  /** Random, and new at each start of the member. Only Raft's requests have it. */
   readonly run?: string;
 }
 
@@ -108,7 +108,7 @@ export const labelOf = (timeline: Timeline | undefined): TimelineLabel => ({
 export const formatLabel = ({ id, token, run }: TimelineLabel): string =>
   `id=${id}; token=${token}${run ? `; run=${run}` : ''}`;
 
-/** Undefined for any other text, such as the missing header of an etcd or a kvorum up to early 0.3.0. */
+/** Undefined for any other text, such as the missing header of an etcd. */
 export function parseLabel(text: string): TimelineLabel | undefined {
   const [, id, token = '', run] = LABEL.exec(text) ?? [];
   return id === undefined ? undefined : { id, token, ...(run && { run }) };

@@ -82,8 +82,7 @@ class RequestQueue {
 
 /** Handles HTTP/1.1 on the connections passed to it. */
 export function createHttp1Server(service: HttpService): Server {
-  // Newer versions of Node ask this function before they give up the connection, and otherwise read the
-  // request's body themselves.
+  // Node asks this function before it gives up the connection, and otherwise reads the request's body itself.
   const options = {
     ...TIMEOUTS,
     maxHeaderSize: MAX_HEAD_BYTES,
@@ -104,8 +103,8 @@ export function createHttp1Server(service: HttpService): Server {
     const plainHead = headWithoutUpgrade(request);
     toOriginForm(request);
     if (service.upgrade?.(request, socket, head) === true) return;
-    // Older versions have already given up the connection. Pass it in again with the same request but without
-    // the `Upgrade` header. curl, for example, offers to upgrade to HTTP/2 with ordinary requests.
+    // Node has already given up the connection. Pass it in again with the same request but without the `Upgrade`
+    // header.
     socket.unshift(Buffer.concat([plainHead, head]));
     server.emit('connection', socket);
   });

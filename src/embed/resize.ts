@@ -27,16 +27,12 @@ export async function resize(
   // cluster exists.
   const tls: PeerTls = (url) => connectTls(tlsOptions('peer', config, tools), tools)(url);
   const network = new HttpPeerNetwork(new NodePeerConnector(tls));
-  const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
-  try {
-    const problem = update && (await restartProblem(initialMembers, size, queries));
-    if (problem)
-      throw new ResizeError(`this update would lose the quorum: ${problem}. ${update.advice}`);
-    return await resizeCluster(
-      { ...config, initialMembers, firstMembers, originalMembers, size },
-      { clock, queries },
-    );
-  } finally {
-    queries.close();
-  }
+  using queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
+  const problem = update && (await restartProblem(initialMembers, size, queries));
+  if (problem)
+    throw new ResizeError(`this update would lose the quorum: ${problem}. ${update.advice}`);
+  return await resizeCluster(
+    { ...config, initialMembers, firstMembers, originalMembers, size },
+    { clock, queries },
+  );
 }

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import type { RpcService } from '../api/index.js';
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { acceptHold, type Clock, systemClock } from '../base/clock.js';
@@ -216,13 +217,9 @@ export async function startMember(
   // A start after a repair may wait for a leader when the stop comes.
   const stop = (): void => void server.stop();
   if (repairs.signal.aborted) stop();
-  repairs.signal.addEventListener('abort', stop);
-  try {
-    const opened = { server, sockets, storage, surroundings, clientTls };
-    return await serve(config, opened, { logger, clock, random, writeAudit });
-  } finally {
-    repairs.signal.removeEventListener('abort', stop);
-  }
+  using _listener = addAbortListener(repairs.signal, stop);
+  const opened = { server, sockets, storage, surroundings, clientTls };
+  return await serve(config, opened, { logger, clock, random, writeAudit });
 }
 
 /** A member with open sockets and data that does not serve anybody yet. */

@@ -1,7 +1,7 @@
 /** Everything that can be found wrong. Clients import this file, so it imports nothing. */
 
 /**
- * A notice is about a healthy cluster. Checks and alerts of kvorum 0.2.0 fail on any finding,
+ * A notice is about a healthy cluster. Checks and alerts may fail on any finding,
  * so notices are sent in a list of their own, and have no metric.
  */
 export type Severity = 'notice' | 'warning' | 'critical';

@@ -17,7 +17,7 @@ export interface MemberSettings {
 export class Settings {
   readonly #server: KvorumServer;
   readonly #own: SharedSettings;
-  /** An etcd or a kvorum up to early 0.3.0 reports no settings. */
+  /** An etcd reports no settings. */
   readonly #answers: MemberAnswers<SharedSettings | undefined>;
 
   constructor(server: KvorumServer, own: SharedSettings) {

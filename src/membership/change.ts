@@ -15,13 +15,13 @@ export type MembershipChange =
       readonly peerUrls: readonly string[];
       /** Unchanged. Some releases of etcd take the member for a voter if this is missing. */
       readonly isLearner?: boolean;
-      /** Sets the size of a numbered cluster. An etcd or a kvorum before 0.3.0 ignores it. */
+      /** Sets the size of a numbered cluster. An etcd ignores it. */
       readonly clusterSize?: number | undefined;
       /** Known once it is applied. */
       readonly entry?: Landmark;
     }
   | {
-      /** To an etcd or kvorum 0.1.0 it is an update of the member that has proposed it. */
+      /** To an etcd it is an update of the member that has proposed it. */
       readonly kind: 'move';
       readonly id: bigint;
       readonly peerUrls: readonly string[];
@@ -39,7 +39,7 @@ export type MembershipChange =
       readonly forcedIndex?: number;
     }
   | {
-      /** To an etcd or the first builds of 0.1.0 it is an update of this voter that changes nothing. */
+      /** To an etcd it is an update of this voter that changes nothing. */
       readonly kind: 'witness';
       readonly id: bigint;
       readonly peerUrls: readonly string[];

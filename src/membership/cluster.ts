@@ -178,7 +178,7 @@ export class Cluster {
     return this.#timeline;
   }
 
-  /** Whether early 0.3.0 has restored this data since the record was stored, and left it as it was. */
+  /** Whether this data was restored since the record was stored, by a program that left the record as it was. */
   get isTimelineOutdated(): boolean {
     return this.#timelineRestoredRevision !== this.restoredRevision;
   }

@@ -296,6 +296,10 @@ export class ClusterQueries {
     this.#requests.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #get(url: string, path: string): Promise<Answer> {
     return expectOk(await this.exchange(url, { method: 'GET', path }));
   }

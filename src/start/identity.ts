@@ -137,7 +137,7 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   const isFromBefore = Number.isFinite(own.servedIndex) || own.lastIndex > (theirs?.forkIndex ?? 0);
   if (theirs?.kind === 'force' && history?.hasRemovedAsker && isFromBefore) return 'other';
   // One log is the beginning of the other. The one that lacks the id is behind, or has skipped the
-  // record under a version without ids.
+  // record under an etcd.
   if (shareRequest(own.landmarks, landmarks)) return 'same';
   if (areUnrelated(ours, theirs) || areUnrelated(theirs, ours)) return 'other';
   if (contradict([...own.landmarks, ...beginningOf(ours)], [...landmarks, ...beginningOf(theirs)]))
@@ -146,7 +146,7 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   if (ourId === '' || continues(theirs, ourId)) return 'same';
   const isAhead = (landmarks.at(-1)?.index ?? 0) > own.committedIndex;
   if (other.timeline !== undefined) return isAhead ? 'other' : 'behind';
-  // Up to early 0.3.0, a member has no id. If it has more than we have, and yet has never been seen to serve
+  // This member has no id. If it has more than we have, and yet has never been seen to serve
   // since this timeline began, it is left over from another one, unless a quorum has elected it.
   const isLeftOver = isAhead && !own.hasOtherServed && ours?.kind !== 'upgrade' && !history?.leads;
   return isLeftOver ? 'other' : 'same';
@@ -179,7 +179,7 @@ function haveDiverged(own: Position, { landmarks = [], history }: Standing): boo
 
 /**
  * Restored data has no id before its first leader, and all restored logs look alike. So it is known
- * by the revision at which it began. etcd and kvorum 0.2 do not store that; for them it is 0.
+ * by the revision at which it began. etcd does not store that; for its data it is 0.
  */
 function areOfTwoRestores(own: Position, { history, stage, timeline }: Standing): boolean {
   if (history === undefined) return false;
@@ -202,8 +202,8 @@ function introduce(data: OwnData) {
 }
 
 /**
- * A member that bootstraps or joins answers with the right cluster id, but proves nothing. Up to
- * 0.4.0, one that joins reports no origin, and only its lack of committed entries shows it.
+ * A member that bootstraps or joins answers with the right cluster id, but proves nothing. If it
+ * reports no origin, only its lack of committed entries shows it.
  */
 function hasNoData({ stage, origin, move, history, landmarks }: Standing): boolean {
   if (stage === 'blank' || stage === 'prepared') return true;

@@ -70,7 +70,7 @@ function hashOfRestored({ state: { store, lessor, auth } }: OwnData, fork: Timel
 }
 
 /**
- * An etcd or a kvorum up to early 0.3.0 that starts on restored data keeps the record of the old cluster.
+ * An etcd that starts on restored data keeps the record of the old cluster.
  * Drops it where that shows: the record is from another restore, or from an entry beyond the store.
  */
 export function dropInheritedTimeline({ state: { backend, cluster } }: OwnData): void {

@@ -21,7 +21,7 @@ export const ASK_INTERVAL_MS = 1000;
 /** A member of this cluster, or a stranger that has contacted this one. */
 export interface KnownPeer {
   readonly id: NodeId;
-  /** What it has last said in its headers. Null: it is an etcd or a kvorum up to early 0.3.0. */
+  /** What it has last said in its headers. Null: it is an etcd. */
   label?: TimelineLabel | null;
   /** The process that has sent those headers, and the one that was found with our id but another log. */
   run?: string | undefined;

@@ -88,7 +88,7 @@ export async function createLog(
 }
 
 /**
- * Up to 0.4.0, a member that still ran wrote its sync mark into a restored directory that had replaced its own. A member
+ * A restored directory can have the sync mark of the member whose directory it replaced while that still ran. A member
  * with data writes the timeline file before it votes or takes entries, so without that file the mark protects nothing.
  */
 export async function removeForeignMark({ layout, disk, logger }: Start): Promise<void> {

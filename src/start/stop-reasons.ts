@@ -110,7 +110,7 @@ export function isRemovedBy(
   if (relation !== 'other-timeline') return relation === 'same';
   const { id = '', kind = 'upgrade' } = timelineOf(data) ?? {};
   if (id !== '' && (theirs?.id === id || descendsFrom(theirs ?? undefined, id))) return true;
-  // A restore under early 0.3.0 has left only its revision.
+  // A restore that made no timeline id has left only its revision.
   const isRestored = ![0, history?.restoredRevision].includes(data.state.cluster.restoredRevision);
   return ['bootstrap', 'upgrade'].includes(kind) && !isRestored && history?.leader === 'now';
 }

@@ -1,6 +1,6 @@
 /**
  * A move, a restore and a forced start jump to a distant term. That is for members that know no
- * timeline ids: an etcd or a kvorum up to early 0.3.0 of the old timeline then loses every election, and none
+ * timeline ids: an etcd of the old timeline then loses every election, and none
  * of its later entries has the index and term of one of ours. Nothing here reads a term as evidence.
  */
 import { crc32c } from '../base/crc32c.js';
@@ -24,7 +24,7 @@ export function distantTerm(storage: MemoryStorage, random: Random): number {
 
 /**
  * The first term after a restore. All restored members compute the same one, so one that starts
- * late does not depose the leader. Early 0.3.0 expects this very term.
+ * late does not depose the leader.
  */
 export const restoredTerm = (revision: number): number =>
   RESTORED_TERMS + (crc32c(Buffer.from(String(revision))) % RESTORED_TERMS);

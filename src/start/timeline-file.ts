@@ -13,8 +13,8 @@ export interface SavedTimeline {
   readonly timeline: Timeline | undefined;
   readonly restoredRevision: number;
   /**
-   * Tells a `--force-new-cluster` that was just set from a forgotten one. A run of kvorum 0.4 drops the field, because
-   * every start rewrites the file. An etcd would leave it as it is, so a take-over resets it.
+   * Tells a `--force-new-cluster` that was just set from a forgotten one. Every start rewrites the file.
+   * An etcd would leave it as it is, so a take-over resets it.
    */
   readonly ranWithoutForce?: boolean | undefined;
 }

@@ -154,7 +154,7 @@ export class TimelineGuard implements MessageGuard {
     if (peer.isOther) this.#distrust(peer);
     if (relation !== 'same') return;
     const { id } = this.label;
-    // A version without ids never gets one, and its data cannot change without a new connection.
+    // An etcd never gets an id, and its data cannot change without a new connection.
     const isSettled =
       standing.timeline === undefined
         ? standing.stage === 'running' && hasHadLeader(this.#data.log)
@@ -190,9 +190,7 @@ export class TimelineGuard implements MessageGuard {
   }
 
   #trustOf(peer: KnownPeer): Trust {
-    const trust = this.#trust.get(peer) ?? { level: 'none', held: [] };
-    this.#trust.set(peer, trust);
-    return trust;
+    return this.#trust.getOrInsertComputed(peer, () => ({ level: 'none', held: [] }));
   }
 
   #allow(peer: KnownPeer, leadingTerm?: number): void {

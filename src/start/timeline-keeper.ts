@@ -31,7 +31,7 @@ export interface TimelineKeeperDependencies {
 /**
  * The leader's part: it commits an id for a timeline that has none.
  *
- * An etcd or a kvorum up to early 0.3.0 skips the record, and would lack it after its upgrade. So the leader
+ * An etcd skips the record, and would lack it after its upgrade. So the leader
  * waits until a quorum and all connected members know timeline ids. A member that was
  * down then may still skip it; for that one, the leader commits the same record again.
  */
@@ -82,7 +82,7 @@ export class TimelineKeeper {
         ? answer.standing
         : [],
     );
-    // This member itself may have skipped a record or a fork, under a version without ids.
+    // This member itself may have skipped a record or a fork, as an etcd.
     const later = followers.find(({ timeline }) =>
       own?.id
         ? descendsFrom(timeline ?? undefined, own.id)

@@ -16,8 +16,8 @@ export const hasPublished = ({ clientUrls }: ListedMember): boolean => clientUrl
 
 /**
  * Asks the leader of the member at `url` whether `id` has acknowledged entries. If not, and the
- * leader has committed in its term, a quorum without `id` has every committed entry. etcd and
- * kvorum 0.1 do not report this, so for them the result is false.
+ * leader has committed in its term, a quorum without `id` has every committed entry. An etcd
+ * does not report this, so for it the result is false.
  * @throws PeerRequestError, or the system's error, if no leader answers
  */
 export async function checkAcknowledged(

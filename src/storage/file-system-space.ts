@@ -10,7 +10,7 @@ export interface FileSystemSpace {
   readonly sizeBytes: number;
 }
 
-/** The answer of `statfs`. Older versions of Node.js leave `frsize` out. */
+/** The answer of `statfs`. Not every runtime reports `frsize`. */
 export interface BlockCounts {
   readonly type: number;
   readonly bsize: number;

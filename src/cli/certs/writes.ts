@@ -92,13 +92,9 @@ function directoriesDownTo(path: string): string[] {
 }
 
 async function writeNew(path: string, text: string, mode: number): Promise<void> {
-  const file = await open(path, 'wx', mode);
-  try {
-    // Whatever the umask: the member's user must be able to read a certificate that root has renewed.
-    await file.chmod(mode).catch(unlessUnsupported);
-    await file.writeFile(text);
-    await syncFile(file);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'wx', mode);
+  // Whatever the umask: the member's user must be able to read a certificate that root has renewed.
+  await file.chmod(mode).catch(unlessUnsupported);
+  await file.writeFile(text);
+  await syncFile(file);
 }

@@ -20,7 +20,7 @@ export interface HistoryQuery {
   readonly serializable: boolean;
 }
 
-/** Whether a call failed because the server is not kvorum, or an older version. */
+/** Whether a call failed because the server lacks the method, as an etcd does. */
 export function isUnknownMethod(error: unknown): boolean {
   return (error as Partial<CallError> | null)?.code === GrpcCode.unimplemented;
 }

@@ -54,7 +54,5 @@ const readers = new WeakMap<Terminal, LineReader>();
 
 /** The only reader of a program's standard input: the line after a password may already have been read with it. */
 export function inputLines(terminal: Terminal): LineReader {
-  const reader = readers.get(terminal) ?? new LineReader(terminal.stdin);
-  readers.set(terminal, reader);
-  return reader;
+  return readers.getOrInsertComputed(terminal, () => new LineReader(terminal.stdin));
 }

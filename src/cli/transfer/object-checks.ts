@@ -220,9 +220,7 @@ export class ObjectChecks {
 }
 
 function count(lists: Map<string, Tally>, text: string, key: Buffer): void {
-  const keys = lists.get(text) ?? new Tally();
-  lists.set(text, keys);
-  keys.add(key);
+  lists.getOrInsertComputed(text, () => new Tally()).add(key);
 }
 
 function readerOf(state: State): StoreReader {

@@ -211,20 +211,16 @@ export class Source {
       const { origin, revision = this.#moment.revision } = await (snapshot === undefined
         ? this.#unpackBackup(clusterId, path)
         : this.#unpackSnapshot(snapshot, directory, path));
-      const replay = await Replay.open(path, TOOLS);
-      try {
-        const state = savedState(replay, revision ?? replay.revision);
-        if (this.#moment.unixMs !== undefined && state.revision < replay.revision) {
-          const unclear = { state, lastRevision: replay.revision, isVague: false };
-          this.#terminal.writeError(
-            await checkDecided(unclear, this.selection, savedRevisions(replay)),
-          );
-        }
-        this.#say(`Reading revision ${state.revision} from ${origin}`);
-        await work(state, until === undefined ? undefined : savedState(replay, until));
-      } finally {
-        await replay.close();
+      await using replay = await Replay.open(path, TOOLS);
+      const state = savedState(replay, revision ?? replay.revision);
+      if (this.#moment.unixMs !== undefined && state.revision < replay.revision) {
+        const unclear = { state, lastRevision: replay.revision, isVague: false };
+        this.#terminal.writeError(
+          await checkDecided(unclear, this.selection, savedRevisions(replay)),
+        );
       }
+      this.#say(`Reading revision ${state.revision} from ${origin}`);
+      await work(state, until === undefined ? undefined : savedState(replay, until));
     });
   }
 

@@ -54,7 +54,7 @@ export async function checkDecided(
     }
     if (found.length === 0) return '';
   } catch (error) {
-    // A kvorum before 0.3.0 does not say which keys have changed.
+    // A server without this method does not say which keys have changed.
     if (!isUnknownMethod(error)) throw error;
     hasMore = true;
   }

@@ -22,9 +22,7 @@ export class WriteSummary {
   add(action: WriteAction, key: Buffer, values: Values, kind = OTHERS): void {
     (kind === EVENT ? this.#events : this.#others)[action].add(key, kind, values);
     const row = this.#kinds.has(kind) || this.#kinds.size < MAX_KINDS ? kind : OTHERS;
-    const counts = this.#kinds.get(row) ?? forEachWrite(() => 0);
-    counts[action]++;
-    this.#kinds.set(row, counts);
+    this.#kinds.getOrInsertComputed(row, () => forEachWrite(() => 0))[action]++;
   }
 
   /** Empty if no object of Kubernetes is written. */

@@ -84,7 +84,7 @@ export class HttpExchange implements Exchange {
 
   begin(status: number, headers: Readonly<Record<string, string>>): void {
     this.#response.writeHead(status, headers);
-    // Node makes a chunk of each write, or, in newer releases, of all writes of one tick. So chunks are framed here.
+    // Node makes one chunk of all writes of a tick. So chunks are framed here.
     this.#isChunked = this.#response.chunkedEncoding === true;
     if (this.#isChunked) this.#response.chunkedEncoding = false;
   }

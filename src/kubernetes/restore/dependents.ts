@@ -179,9 +179,7 @@ export class Dependents {
       idOf(address, object),
       { resource, namespace, owners, isBeingDeleted },
     ] as const);
-    const others = this.#objects.get(id);
-    if (others === undefined) this.#objects.set(id, [found]);
-    else others.push(found);
+    this.#objects.getOrInsert(id, []).push(found);
     this.#addName(address, pair.createRevision);
     if (resource === 'namespaces/' && isBeingDeleted) this.#terminatingNamespaces.add(name);
     if (!isStorage(pair.key, object) && !hasFinalizer(object)) return;

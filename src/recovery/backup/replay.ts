@@ -162,4 +162,9 @@ export class Replay {
   async close(): Promise<void> {
     await this.#state.store.close().finally(() => this.#state.backend.close());
   }
+
+  /** For one that was only read, or has been synced; see `DiskFile`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
 }

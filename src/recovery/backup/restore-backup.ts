@@ -128,37 +128,33 @@ export async function replayTo(
       `${error.message}. To start from the full backup before it, move it out of the backup`,
     );
   });
-  const replay = await Replay.open(backendPath, tools);
+  await using replay = await Replay.open(backendPath, tools);
   const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
   const lastIndex = last?.index ?? Number.POSITIVE_INFINITY;
-  try {
-    let { unixMs } = last ?? full;
-    logger.info('applying the log', { files: segments.length, from: full.revision });
-    await observer?.reached(replay);
-    for (const segment of segments) {
-      const { entries, marks } = await readSegment(storage, segment);
-      for (const entry of entries) {
-        if (entry.index > lastIndex || replay.revision >= lastRevision) break;
-        await replay.apply(entry);
-        await observer?.reached(replay);
-      }
-      if (last === undefined)
-        unixMs = marks.find(({ index }) => index >= replay.index)?.unixMs ?? unixMs;
+  let { unixMs } = last ?? full;
+  logger.info('applying the log', { files: segments.length, from: full.revision });
+  await observer?.reached(replay);
+  for (const segment of segments) {
+    const { entries, marks } = await readSegment(storage, segment);
+    for (const entry of entries) {
+      if (entry.index > lastIndex || replay.revision >= lastRevision) break;
+      await replay.apply(entry);
+      await observer?.reached(replay);
     }
-    const { index, revision } = replay;
-    const isThere = last === undefined ? revision === moment.revision : index === last.index;
-    if (!isThere)
-      throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
-    const { expectedRevision = revision } = moment;
-    if (revision !== expectedRevision) {
-      throw new BackupError(
-        `the backup has revision ${revision} at that time, not ${expectedRevision}`,
-      );
-    }
-    await observer?.ended(replay);
-    await replay.sync();
-    return { index, revision, unixMs };
-  } finally {
-    await replay.close();
+    if (last === undefined)
+      unixMs = marks.find(({ index }) => index >= replay.index)?.unixMs ?? unixMs;
   }
+  const { index, revision } = replay;
+  const isThere = last === undefined ? revision === moment.revision : index === last.index;
+  if (!isThere)
+    throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
+  const { expectedRevision = revision } = moment;
+  if (revision !== expectedRevision) {
+    throw new BackupError(
+      `the backup has revision ${revision} at that time, not ${expectedRevision}`,
+    );
+  }
+  await observer?.ended(replay);
+  await replay.sync();
+  return { index, revision, unixMs };
 }

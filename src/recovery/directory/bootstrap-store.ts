@@ -92,14 +92,10 @@ export async function changeStore<Result>(
   dependencies: BootstrapStoreDependencies,
   write: (backend: Backend) => Result | Promise<Result>,
 ): Promise<Result> {
-  const backend = await Backend.open({ path }, dependencies);
-  try {
-    const result = await write(backend);
-    await backend.sync();
-    return result;
-  } finally {
-    await backend.close();
-  }
+  await using backend = await Backend.open({ path }, dependencies);
+  const result = await write(backend);
+  await backend.sync();
+  return result;
 }
 
 async function replaceMembers(backend: Backend, cluster: InitialCluster): Promise<void> {

@@ -27,13 +27,9 @@ export async function convertSource(
     onProgress,
   });
   if (members !== facts.members) {
-    const backend = await Backend.open({ path: directory }, { disk, clock, logger });
-    try {
-      writeMembers(backend, facts.members, members, logger);
-      await backend.sync();
-    } finally {
-      await backend.close();
-    }
+    await using backend = await Backend.open({ path: directory }, { disk, clock, logger });
+    writeMembers(backend, facts.members, members, logger);
+    await backend.sync();
   }
   await disk.syncDirectory(directory);
   logger.info('converted the database of an etcd', {

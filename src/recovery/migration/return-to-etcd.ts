@@ -77,28 +77,23 @@ export async function returnToEtcd(
   const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
   const etcdPosition = await readDatabasePosition(disk, etcdDatabase);
   await completeInstallation(options.dataDir, walDirectory, dependencies);
-  const backend = await Backend.open({ path }, { disk, clock, logger: logger.child('storage') });
-  try {
-    const log = await readOwnLog(walDirectory, backend, disk);
-    const { memberId } = decodeMetadata(log.metadata);
-    const state = await stateToWrite(await backend.freeze(), log, options.targetVersion);
-    const database = await DatabaseSnapshot.of(state);
-    try {
-      const removed = await recordsOf(state, Bucket.membersRemoved);
-      refuseRemoved(
-        memberId,
-        removed.map(([id]) => BigInt(`0x${id}`)),
-      );
-      await retireEtcdDatabase(layout, etcdPosition, dependencies);
-      await build(outputDir, database, log, dependencies);
-      await markReturned(layout, outputDir, dependencies);
-      return { memberId, clusterVersion: await clusterVersionOf(state) };
-    } finally {
-      await database.close();
-    }
-  } finally {
-    await backend.close();
-  }
+  await using backend = await Backend.open(
+    { path },
+    { disk, clock, logger: logger.child('storage') },
+  );
+  const log = await readOwnLog(walDirectory, backend, disk);
+  const { memberId } = decodeMetadata(log.metadata);
+  const state = await stateToWrite(await backend.freeze(), log, options.targetVersion);
+  await using database = await DatabaseSnapshot.of(state);
+  const removed = await recordsOf(state, Bucket.membersRemoved);
+  refuseRemoved(
+    memberId,
+    removed.map(([id]) => BigInt(`0x${id}`)),
+  );
+  await retireEtcdDatabase(layout, etcdPosition, dependencies);
+  await build(outputDir, database, log, dependencies);
+  await markReturned(layout, outputDir, dependencies);
+  return { memberId, clusterVersion: await clusterVersionOf(state) };
 }
 
 const targetsAt = (dataDir: string): Targets => ({ dataDir, walDir: '', isForEtcd: true });

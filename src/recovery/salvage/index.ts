@@ -46,17 +46,13 @@ export async function salvageSnapshot(
 }
 
 async function* snapshotOf(backend: Backend): AsyncGenerator<Buffer> {
-  const database = await DatabaseSnapshot.open(backend);
-  try {
-    const digest = createHash('sha256');
-    for await (const block of database.blocks()) {
-      digest.update(block);
-      yield block;
-    }
-    yield digest.digest();
-  } finally {
-    await database.close();
+  await using database = await DatabaseSnapshot.open(backend);
+  const digest = createHash('sha256');
+  for await (const block of database.blocks()) {
+    digest.update(block);
+    yield block;
   }
+  yield digest.digest();
 }
 
 /**

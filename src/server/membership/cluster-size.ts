@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.js';
 import { MAX_CLUSTER_SIZE, numberedMembers } from '../../base/numbered-members.js';
 import type { Scope } from '../../base/scope.js';
 import { type Cluster, type Member, quorumOf } from '../../membership/index.js';
-import { type ClusterQueries, PeerRequestError, type ResizeRequest } from '../../peer/index.js';
+import { PeerRequestError, type ResizeRequest } from '../../peer/index.js';
 import { type Disk, readWholeFile } from '../../storage/disk.js';
 import { writeSmallFile } from '../../storage/write-blocks.js';
 import type { InitialMember } from '../options.js';
@@ -34,7 +34,6 @@ export interface ClusterSizeDependencies {
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly membership: Pick<MembershipChanges, 'remove' | 'setSize'>;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'lastTerm' | 'lastIndex'>;
-  readonly queries: Pick<ClusterQueries, 'resize'>;
 }
 
 /** The members that a cluster of this size has no place for. Those without a number stay. */
@@ -54,8 +53,7 @@ export function membersBeyond<Listed extends InitialMember>(
  *
  * 1. It checks that those who stay are a quorum.
  * 2. It logs the new size. The leaving members keep running with their old flags for a while, and
- *    would otherwise join again. It also sends the size to all reachable members, since kvorum 0.2
- *    does not read that entry.
+ *    would otherwise join again.
  * 3. It removes the leaving members, the silent ones first, so that each step leaves a quorum.
  *
  * After a crash, the same request completes the change, and a request with the old size reverts it.
@@ -92,8 +90,8 @@ export class ClusterSize {
   }
 
   /**
-   * The size in the file, unless the Raft log has a later one. A file of kvorum 0.2 has no
-   * position, so every logged size counts as later.
+   * The size in the file, unless the Raft log has a later one. If the file has no
+   * position, every logged size counts as later.
    */
   async #readAsked(): Promise<number | undefined> {
     const [size] = await this.#readNumbers(this.#options.sizeFile);
@@ -119,8 +117,7 @@ export class ClusterSize {
 
   /** @throws PeerRequestError if it is refused, or EtcdError if a step fails */
   async resize(request: ResizeRequest): Promise<void> {
-    const { cluster, reads, peers, queries, membership, driver, scope, logger } =
-      this.#dependencies;
+    const { reads, membership, driver, scope, logger } = this.#dependencies;
     const { size, removes } = request;
     if (!removes) {
       await this.#storeAsked(size);
@@ -135,10 +132,6 @@ export class ClusterSize {
     this.#nextLeaver(size);
     await this.#storeAsked(size);
     await membership.setSize(size);
-    for (const { id, peerUrls } of cluster.members()) {
-      if (peers.activeSinceMs(id) !== undefined)
-        await queries.resize(peerUrls, { ...request, removes: false });
-    }
     for (let removed = 0; removed < MAX_CLUSTER_SIZE; removed++) {
       // Another member may have admitted a new one before it learned of the size.
       await reads.ready();

@@ -176,8 +176,7 @@ export class MembershipChanges {
     );
     const own = this.#updateOf(this.#options.localId);
     await this.#change({ ...own, kind: 'move', addresses, lineage }, () => {});
-    // These updates change nothing here. They are for an etcd or a kvorum 0.1.0 that reads this
-    // Raft log later.
+    // These updates change nothing here. They are for an etcd that reads this Raft log later.
     for (const { id } of cluster.membersExcept(own.id)) {
       await this.#change(this.#updateOf(id), async () => this.#updateOf(id));
     }

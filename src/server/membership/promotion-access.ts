@@ -39,7 +39,7 @@ export class PromotionAccess {
     const urls = cluster.members().flatMap(({ peerUrls }) => peerUrls);
     const confirmations = urls.map(async (url) => {
       const ids = await queries.fact([url], 'promoting');
-      // An etcd or a kvorum 0.1 cannot confirm a request, and its requests must keep working.
+      // An etcd cannot confirm a request, and its requests must keep working.
       if (ids !== undefined && !ids.includes(learnerId)) throw refusal;
     });
     this.#surveyCount++;

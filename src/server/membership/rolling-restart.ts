@@ -56,7 +56,7 @@ async function stateOf({ name, peerUrls }: InitialMember, queries: Queries): Pro
     // A learner never campaigns, so it may name a leader that is gone. Its answer must not count as `hasLeader`.
     if (listed.isLearner) return { name, absence: 'is a learner' };
     if (room?.isOutOfService === true) return { name, absence: 'is out of service' };
-    // kvorum 0.1 does not say who leads.
+    // An etcd does not say who leads.
     return { name, hasLeader: leader !== 0n };
   } catch {
     return { name, absence: 'does not answer' };

@@ -73,7 +73,7 @@ export async function convertDatabase(
   const { disk, clock, logger } = dependencies;
   await using file = await disk.open(databasePath, 'read');
   const bolt = await BoltFile.open(file);
-  const backend = await Backend.open(
+  await using backend = await Backend.open(
     {
       path: directory,
       cacheSizeBytes: CACHE_BYTES,
@@ -82,27 +82,23 @@ export async function convertDatabase(
     },
     { clock, logger, disk },
   );
-  try {
-    const meta = new MetaPosition();
-    const target = { backend, meta, fileBytes: bolt.sizeBytes, copiedBytes: 0 };
-    for (const bucket of await bolt.buckets()) {
-      if (isBucketName(bucket.name)) await copyBucket(bucket, bucket.name, target, dependencies);
-      else logger.warn('ignored an unknown bucket of a snapshot', { bucket: bucket.name });
-    }
-    if (meta.index !== (expected.index ?? meta.index)) {
-      throw new SnapshotRefusedError(
-        `the database holds the state after entry ${meta.index}, not ${expected.index}`,
-      );
-    }
-    if (expected.confState !== undefined) {
-      backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(expected.confState));
-      forgetRemovals(backend, expected.confState);
-    }
-    backend.closeEntry(meta.index, expected.term || meta.term);
-    await backend.sync();
-  } finally {
-    await backend.close();
+  const meta = new MetaPosition();
+  const target = { backend, meta, fileBytes: bolt.sizeBytes, copiedBytes: 0 };
+  for (const bucket of await bolt.buckets()) {
+    if (isBucketName(bucket.name)) await copyBucket(bucket, bucket.name, target, dependencies);
+    else logger.warn('ignored an unknown bucket of a snapshot', { bucket: bucket.name });
   }
+  if (meta.index !== (expected.index ?? meta.index)) {
+    throw new SnapshotRefusedError(
+      `the database holds the state after entry ${meta.index}, not ${expected.index}`,
+    );
+  }
+  if (expected.confState !== undefined) {
+    backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(expected.confState));
+    forgetRemovals(backend, expected.confState);
+  }
+  backend.closeEntry(meta.index, expected.term || meta.term);
+  await backend.sync();
 }
 
 /**

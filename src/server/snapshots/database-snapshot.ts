@@ -108,6 +108,10 @@ export class DatabaseSnapshot {
     this.#ended = undefined;
     return this.#state.close();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
 }
 
 function bucketsOf(state: FrozenState, needsOnlySizes = false): BoltRecords[] {

@@ -16,7 +16,13 @@ import { type DatabaseMembership, membershipOf } from './frozen-membership.js';
 /** A state that is sent to another member. It must be closed. */
 export type SentState = Pick<
   DatabaseSnapshot,
-  'consistentIndex' | 'term' | 'sizeBytes' | 'membership' | 'blocks' | 'close'
+  | 'consistentIndex'
+  | 'term'
+  | 'sizeBytes'
+  | 'membership'
+  | 'blocks'
+  | 'close'
+  | typeof Symbol.asyncDispose
 >;
 
 /**
@@ -81,6 +87,10 @@ export class FileSnapshot implements SentState {
   async close(): Promise<void> {
     await this.#state.close().finally(this.#closed);
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
 }
 
 /** Whether a stream is that of a {@link FileSnapshot}, and the stream again from its beginning. */
@@ -114,17 +124,13 @@ export async function stageFiles(
 ): Promise<void> {
   await disk.makeDirectory(directory);
   await unpackFiles(stream, directory, { disk, clock, takeRoom });
-  const backend = await Backend.open({ path: directory }, { clock, logger, disk });
-  try {
-    if (backend.consistentIndex !== index) {
-      throw new SnapshotRefusedError(
-        `the files hold the state after entry ${backend.consistentIndex}, not ${index}`,
-      );
-    }
-    if (confState !== undefined) backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(confState));
-    backend.closeEntry(index, term);
-    await backend.sync();
-  } finally {
-    await backend.close();
+  await using backend = await Backend.open({ path: directory }, { clock, logger, disk });
+  if (backend.consistentIndex !== index) {
+    throw new SnapshotRefusedError(
+      `the files hold the state after entry ${backend.consistentIndex}, not ${index}`,
+    );
   }
+  if (confState !== undefined) backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(confState));
+  backend.closeEntry(index, term);
+  await backend.sync();
 }

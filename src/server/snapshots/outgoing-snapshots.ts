@@ -243,14 +243,10 @@ export class OutgoingSnapshots {
     const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
     signal.throwIfAborted();
     transfer.hasBegunReading = true;
-    const database = await kind.open(backend, signal);
-    try {
-      const snapshot = this.#describe(database, await database.membership(), message);
-      signal.throwIfAborted();
-      await this.#hand({ ...message, snapshot }, database, signal);
-    } finally {
-      await database.close();
-    }
+    await using database = await kind.open(backend, signal);
+    const snapshot = this.#describe(database, await database.membership(), message);
+    signal.throwIfAborted();
+    await this.#hand({ ...message, snapshot }, database, signal);
   }
 
   /** The message with the position and members stored in the database. */

@@ -89,12 +89,8 @@ export async function consistentIndexOf(
   const { disk, clock, logger } = dependencies;
   await finishInterruptedMigration(path, disk);
   if (!(await disk.exists(path))) return 0;
-  const backend = await Backend.open({ path }, { clock, logger, disk });
-  try {
-    return backend.consistentIndex;
-  } finally {
-    await backend.close();
-  }
+  await using backend = await Backend.open({ path }, { clock, logger, disk });
+  return backend.consistentIndex;
 }
 
 async function stageReceived(

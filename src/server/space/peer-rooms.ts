@@ -100,9 +100,7 @@ export class PeerRooms {
   #knownOf(id: bigint): Known {
     const { clock, storage } = this.#dependencies;
     const index = storage.oldestIndex() - 1;
-    const known = this.#known.get(id) ?? { index, movedMs: clock.nowMs() };
-    this.#known.set(id, known);
-    return known;
+    return this.#known.getOrInsert(id, { index, movedMs: clock.nowMs() });
   }
 
   #note(known: Known, index = Infinity): void {

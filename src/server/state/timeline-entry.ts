@@ -1,6 +1,6 @@
 /**
  * A timeline's record in the Raft log. The leader publishes its name and URLs once more, with the
- * record as JSON in a field that etcd and kvorum up to early 0.3.0 skip. A configuration change would do
+ * record as JSON in a field that etcd skips. A configuration change would do
  * too, but Raft takes only one of them at a time, so it would hold up an operator's `member add`.
  */
 import { parseTimeline, type Timeline } from '../../base/timeline.js';
@@ -28,7 +28,7 @@ export function timelineOfRequest(request: Uint8Array): Timeline | undefined {
       reader.skip(tag);
     }
   } catch {
-    // Versions without timeline ids skip the field whatever it holds, and all members must do the same.
+    // An etcd skips the field whatever it contains, and all members must do the same.
   }
   return undefined;
 }

@@ -130,13 +130,9 @@ export class StoreRepair {
     } finally {
       await replay.close();
     }
-    const backend = await Backend.open({ path }, { disk, clock, logger });
-    try {
-      invariant(backend.consistentTerm === term, 'the copy ends with the entry of the snapshot');
-      saveConfState(backend, confState);
-      await backend.sync();
-    } finally {
-      await backend.close();
-    }
+    await using backend = await Backend.open({ path }, { disk, clock, logger });
+    invariant(backend.consistentTerm === term, 'the copy ends with the entry of the snapshot');
+    saveConfState(backend, confState);
+    await backend.sync();
   }
 }

@@ -608,6 +608,11 @@ export class Backend {
     return this.#closing;
   }
 
+  /** For one that was only read, or has been synced; see `DiskFile`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
+
   async #close(): Promise<void> {
     await this.#replacing?.catch(() => {});
     if (this.#failure === undefined) await this.flush().catch(() => {});

@@ -1,13 +1,12 @@
 /** Frees the space of deleted records, one region of the revisions at a time. Reads and writes continue. */
 import { LEAVES_FREE_BYTES } from '../space-budget.js';
 import { BUCKET_PREFIXES } from './buckets.js';
-import { type Database, MAX_TABLE_BYTES, METADATA_TABLE_BYTES } from './database.js';
+import { type Database, MAX_TABLE_BYTES, METADATA_TABLE_BYTES, type Table } from './database.js';
 import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
 import { BEYOND_LAST_KEY, FIRST_KEY } from './level-store.js';
 import { prefixedRange } from './scan.js';
 import type { SplitDatabase } from './split-database.js';
-import { groupsOf, sizeOfAll, type TableGroup } from './table-groups.js';
 
 const KEY_BUCKET = prefixedRange('key');
 /** LevelDB ends a table when it overlaps ten of the next level, and a merge takes up to 25 in all. */
@@ -34,6 +33,35 @@ export interface Region extends StoreRange {
   /** Some keys are in several of its tables, or may be. */
   readonly hasOverlap: boolean;
 }
+
+/**
+ * Tables whose keys overlap, directly or through others. LevelDB merges only within such a group, and keeps all
+ * its input until the end. So the size of a group is the most free space that a merge in it can need.
+ */
+interface TableGroup extends Table {
+  /** By their first keys. */
+  readonly tables: readonly Table[];
+}
+
+/** In ascending order. */
+function groupsOf(tables: readonly Table[]): TableGroup[] {
+  const groups: { firstKey: Buffer; lastKey: Buffer; sizeBytes: number; tables: Table[] }[] = [];
+  for (const table of tables.toSorted((a, b) => a.firstKey.compare(b.firstKey))) {
+    const { firstKey, lastKey, sizeBytes } = table;
+    const group = groups.at(-1);
+    if (group === undefined || group.lastKey.compare(firstKey) < 0) {
+      groups.push({ firstKey, lastKey, sizeBytes, tables: [table] });
+      continue;
+    }
+    if (lastKey.compare(group.lastKey) > 0) group.lastKey = lastKey;
+    group.sizeBytes += sizeBytes;
+    group.tables.push(table);
+  }
+  return groups;
+}
+
+const sizeOfAll = (tables: readonly Pick<Table, 'sizeBytes'>[]): number =>
+  tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 
 const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
 

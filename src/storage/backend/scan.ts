@@ -170,6 +170,10 @@ export class BackendView implements SnapshotPosition {
     this.#closed(this);
     await Promise.all([...this.#parts.values()].map(({ records }) => records.close()));
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
 }
 
 /** After the last byte of a key's prefix, it sorts behind all keys of the store. */

@@ -317,15 +317,11 @@ export class SplitDatabase implements KeyValueStore {
   }
 
   /**
-   * Purges a range of one database, and has its tables merged into new ones. `prepare` can add changes within
-   * the range. They all get a table of their own: one that also had new revisions would overlap all
+   * Purges a range of one database, and has its tables merged into new ones. The deletions get
+   * a table of their own: one that also had new revisions would overlap all
    * tables in between, and LevelDB would merge those too.
    */
-  async rewrite(
-    part: Database,
-    range: StoreRange,
-    prepare: (batch: StoreBatch) => void = () => {},
-  ): Promise<void> {
+  async rewrite(part: Database, range: StoreRange): Promise<void> {
     const hasRecords = part === this.revisions && range.gte[0] === KEY_PREFIX;
     let merge: Merge | undefined;
     while (merge === undefined) {
@@ -343,7 +339,6 @@ export class SplitDatabase implements KeyValueStore {
         const batch = part.batch();
         for (const end of [range.gte, range.lt])
           if (part.getSync(end) === undefined) batch.del(end);
-        prepare(batch);
         await this.#orFail(() => batch.write());
         return await part.beginMerge(range);
       });

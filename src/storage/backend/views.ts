@@ -77,12 +77,8 @@ export class Views {
       yield* this.#scanRevisionsNow(range);
       return;
     }
-    const view = await this.create(new Map([[bucket, range]]));
-    try {
-      yield* view.scan(bucket, range);
-    } finally {
-      await view.close();
-    }
+    await using view = await this.create(new Map([[bucket, range]]));
+    yield* view.scan(bucket, range);
   }
 
   /** Revisions are written in ascending order. So LevelDB has those up to its last key, and the buffers have the rest. */
@@ -94,16 +90,12 @@ export class Views {
     const flushed = { ...range, lt: range.lt && range.lt.compare(end) < 0 ? range.lt : end };
     const isAnyFlushed = end.length > 0 && (range.gte?.compare(flushed.lt) ?? -1) < 0;
     const unflushed = flushed.lt === end ? putsAfter(queue.buffers, lastKey, range) : [];
-    const view = this.#openView(new Map(isAnyFlushed ? [['key', flushed]] : []));
-    try {
-      if (isAnyFlushed) yield* view.scan('key', flushed);
-      for (const batch of unflushed) {
-        view.assertOpen();
-        if (batch.length > 0) yield batch;
-        await nextTurn(clock);
-      }
-    } finally {
-      await view.close();
+    await using view = this.#openView(new Map(isAnyFlushed ? [['key', flushed]] : []));
+    if (isAnyFlushed) yield* view.scan('key', flushed);
+    for (const batch of unflushed) {
+      view.assertOpen();
+      if (batch.length > 0) yield batch;
+      await nextTurn(clock);
     }
   }
 

@@ -3,7 +3,7 @@
  * file beside the segments distinguishes the two: it records how far the WAL has been durable.
  *
  * It is written only after the WAL was synced, so whichever version of it is on the disk is true.
- * A mark that is missing, damaged or old only proves less; etcd and the first builds of 0.1.0 leave it alone.
+ * A mark that is missing, damaged or old only proves less; etcd leaves it alone.
  */
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';

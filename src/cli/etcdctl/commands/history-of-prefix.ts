@@ -169,7 +169,7 @@ export async function showRevisions(session: Session, query: Query): Promise<voi
     if (!isUnknownMethod(error)) throw error;
     throw new CommandError(
       EXIT.error,
-      'this server cannot list the revisions of a prefix: it is etcd, or a kvorum before 0.3.0',
+      'this server cannot list the revisions of a prefix: only kvorum can',
     );
   });
   const undo = `${ownCommand(session.terminal.environment)} undo`;

@@ -28,7 +28,7 @@ type Draft = Record<string, string | undefined>;
 const VARIABLE = /^(?:ETCD|AWS)_[A-Z\d_]+$/;
 const CLIENT_URLS = ['ETCD_LISTEN_CLIENT_URLS', 'ETCD_ADVERTISE_CLIENT_URLS'];
 const OTHER_URLS = ['CLIENT_HTTP', 'METRICS', 'UI'].map((use) => `ETCD_LISTEN_${use}_URLS`);
-/** What kvorum 0.6 names without its value, and no other member needs. */
+/** No other member needs these, so it does not matter if a member names them without their values. */
 const ONLY_ITS_OWN = /_(?:PRIORITY|LEARNER_READS|INSTANCE_ID|CLUSTER_SIZE|NO_FSYNC)$/;
 
 /** A member that has not started has no name yet. */

@@ -35,7 +35,7 @@ export function differentSnapshotsOf(
   const isOfThisRestore = ({ timeline }: OtherMember): boolean =>
     timeline?.kind === 'restore' &&
     (timeline.id === '' || unused.some((each) => each.timeline?.parentId === timeline.parentId));
-  // kvorum up to 0.4.0 reports the revision only with an id. Another member may know it.
+  // A member that reports no revision is left out.
   const restored = all.filter((each) => isOfThisRestore(each) && each.timeline?.revision);
   const members = restored
     .filter((one, at) => !restored.slice(0, at).some((other) => shareUrl(one, other)))

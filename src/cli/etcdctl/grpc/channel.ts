@@ -3,6 +3,7 @@
  * everything else that `etcdctl get` does before its first output.
  */
 
+import { addAbortListener } from 'node:events';
 import type { Socket } from 'node:net';
 import { asError, GrpcCode } from '../../../base/errors.js';
 import { type Address, hostOf, parseEndpoint } from './endpoint.js';
@@ -180,15 +181,10 @@ export class Channel {
     const greet = async (socket: Socket, signal: AbortSignal): Promise<void> => {
       const client = new Http2Client(secure(socket));
       const giveUp = (): void => client.close(new Error(TIMED_OUT));
-      const timer = setTimeout(giveUp, this.#dialTimeoutMs(deadlineMs));
-      signal.addEventListener('abort', giveUp);
-      try {
-        await client.opened;
-        greeted.set(socket, client);
-      } finally {
-        clearTimeout(timer);
-        signal.removeEventListener('abort', giveUp);
-      }
+      using _timer = setTimeout(giveUp, this.#dialTimeoutMs(deadlineMs));
+      using _listener = addAbortListener(signal, giveUp);
+      await client.opened;
+      greeted.set(socket, client);
     };
     const { onDirect } = this.options;
     const route = { timeoutMs: this.#dialTimeoutMs(deadlineMs), onDirect, greet };

@@ -47,7 +47,7 @@ export interface EndpointReport {
   /** The name of the member that has answered, or should have. */
   readonly name?: string | undefined;
   readonly status?: StatusResponse;
-  /** Such as "kvorum 0.6.0". */
+  /** The name of the program, and its version. */
   readonly release?: string | undefined;
   /** The members as this one sees them; undefined for an etcd. */
   readonly members?: readonly SeenMember[] | undefined;

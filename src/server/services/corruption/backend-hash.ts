@@ -9,22 +9,18 @@ const EXCLUDED_KEYS = ['consistent_index', 'term', 'storageVersion'].map((name) 
 
 /** CRC-32C of the names, keys and values of all buckets, computed on one consistent view in several turns. */
 export async function hashBuckets(backend: Backend): Promise<number> {
-  const view = await backend.view();
+  await using view = await backend.view();
   let hash = 0;
-  try {
-    for (const bucket of BUCKET_NAMES) {
-      hash = crc32c(Buffer.from(bucket), hash);
-      for await (const batch of view.scan(bucket)) {
-        for (const [key, value] of batch) {
-          if (bucket === Bucket.meta && EXCLUDED_KEYS.some((left) => left.equals(key))) continue;
-          // A member that runs etcd or kvorum up to early 0.3.0 lacks it.
-          if (bucket === Bucket.cluster && TIMELINE_KEY.equals(key)) continue;
-          hash = crc32c(value, crc32c(key, hash));
-        }
+  for (const bucket of BUCKET_NAMES) {
+    hash = crc32c(Buffer.from(bucket), hash);
+    for await (const batch of view.scan(bucket)) {
+      for (const [key, value] of batch) {
+        if (bucket === Bucket.meta && EXCLUDED_KEYS.some((left) => left.equals(key))) continue;
+        // A member that runs etcd lacks it.
+        if (bucket === Bucket.cluster && TIMELINE_KEY.equals(key)) continue;
+        hash = crc32c(value, crc32c(key, hash));
       }
     }
-  } finally {
-    await view.close();
   }
   return hash;
 }

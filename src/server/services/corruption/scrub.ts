@@ -16,7 +16,7 @@ export interface ScrubDependencies {
 
 /**
  * Reads the whole store slowly, so that damage is found while other members still have good copies. The
- * backend reports what it finds. Afterwards, records of earlier formats get their checksums.
+ * backend reports what it finds.
  */
 export class Scrub {
   /** How far the current or last pass has come; 1: to its end. */

@@ -14,8 +14,6 @@ const BYTES_PER_SECOND = 256 << 10;
 /** The slowest hash that is waited for. */
 const SLOWEST_BYTES_PER_MS = 2000;
 const MIN_TIMEOUT_MS = 10_000;
-/** Members of earlier formats cannot repair themselves. */
-const REPAIRING_FORMAT = 2;
 
 export interface StateCheckOptions {
   readonly memberId: bigint;
@@ -133,12 +131,12 @@ export class StateCheck {
     return comparison;
   }
 
-  /** A member that does not answer does not prevent a repair. */
+  /** An etcd cannot repair itself. A member that does not answer does not prevent a repair. */
   async #canAllRepair(): Promise<boolean> {
     const { cluster, queries } = this.#dependencies;
     const answers = cluster.membersExcept(this.#options.memberId).map(({ peerUrls }) =>
       queries.fact(peerUrls, 'store').then(
-        (traits) => traits !== undefined && traits.dataFormat >= REPAIRING_FORMAT,
+        (traits) => traits !== undefined,
         () => true,
       ),
     );

@@ -68,8 +68,8 @@ export async function resetRootPassword(
     throw new Error(unconfirmed('the member has not answered'));
   });
   throw new Error(
-    `no member has taken the request, so nothing has changed: the member of ${dataDir} must run, ` +
-      'with kvorum 0.2.0 or later. If authentication is off, use "etcdctl user passwd root"',
+    `no member has taken the request, so nothing has changed: the member of ${dataDir} must run. ` +
+      'If authentication is off, use "etcdctl user passwd root"',
   );
 }
 

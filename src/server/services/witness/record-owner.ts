@@ -5,7 +5,7 @@ import type { Cluster } from '../../../membership/index.js';
 import type { NodeId } from '../../../raft/index.js';
 import type { PeerLink } from '../../peer-link.js';
 
-/** Versions up to early 0.3.0 refuse a record with another field, so this is a second one beside it. */
+/** The witness's record has a fixed set of fields, so this is a second one beside it. */
 const OWNER_NAME = 'timeline';
 /**
  * A restore takes the witness from its parent only at first, and in the process that began it. Later, the parent may have gone on

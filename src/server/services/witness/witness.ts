@@ -159,7 +159,7 @@ export class Witness {
     return this.#dependencies.cluster.witness?.lineage ?? this.partner?.lineage ?? '';
   }
 
-  /** An etcd or an early build of 0.1.0 drops the `witness` attribute of the members in its own store. */
+  /** An etcd drops the `witness` attribute of the members in its own store. */
   #isForgotten(): boolean {
     const use = this.#dependencies.cluster.witness;
     const { partner } = this;

@@ -5,7 +5,7 @@ import { type Disk, type DiskFile, type OpenMode, readWholeFile } from '../../di
 import { BUCKET_PREFIXES } from '../buckets.js';
 import type { Database, DatabaseDisk, DatabaseOptions, Table } from '../database.js';
 import { BackendCorruptError, BackendError } from '../errors.js';
-import type { StoreBatch, StoreRange, StoreView } from '../key-value-store.js';
+import type { StoreBatch, StoreRange } from '../key-value-store.js';
 import { listLogs, repairLogs } from './logs.js';
 import { type Manifest, ManifestReader } from './manifest.js';
 import { repairManifest } from './manifest-repair.js';
@@ -121,6 +121,7 @@ class DryRunDatabase implements Database {
    */
   readonly #records = new Map<string, Buffer | undefined>();
   readonly getMany = unsupported;
+  readonly view = unsupported;
   readonly reopen = unsupported;
   readonly beginMerge = unsupported;
   readonly freeze = unsupported;
@@ -185,12 +186,6 @@ class DryRunDatabase implements Database {
       .filter(([name]) => name >= gte && name < lt)
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, value]) => [Buffer.from(name, 'latin1'), value]);
-  }
-
-  view(range: StoreRange): StoreView {
-    if (range.gte[0] === BUCKET_PREFIXES.key) unsupported();
-    const pairs = this.#recordsIn(range).filter((pair): pair is [Buffer, Buffer] => !!pair[1]);
-    return { seek: unsupported, nextv: async (size) => pairs.splice(0, size), async close() {} };
   }
 
   async visitAll(range: StoreRange, visit: RecordVisitor): Promise<void> {

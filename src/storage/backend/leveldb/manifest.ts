@@ -64,7 +64,7 @@ export interface ManifestOptions {
 
 /**
  * Follows the manifest of a database. LevelDB appends an edit for each new or removed table, and starts a new
- * manifest only when it is opened. One that a kvorum up to early 0.3.0 has kept open for months can be larger than the
+ * manifest only when it is opened. One that has been open for months can be larger than the
  * available memory. So it is read in chunks, and each call reads only what was added since the last one.
  */
 export class ManifestReader implements TableSource {
