@@ -4,7 +4,7 @@
  *
  *   npm run build && node dist/bench/changing-over.js [--etcd <path>] [--keys <number>] [--value-bytes <number>]
  *
- * TMPDIR chooses the disk; it needs room for three times the data.
+ * TMPDIR chooses the disk; it needs space for three times the data.
  */
 import { statSync } from 'node:fs';
 import { get } from 'node:http';

@@ -19,7 +19,7 @@ const HEIGHT = 150;
 const COLORS = ['--line-1', '--line-2', '--line-3'];
 /** The time axis is at least this long. Left to itself, uPlot spreads a single time over years. */
 const MIN_SPAN_SECONDS = 60;
-/** Room for a label of the time axis. */
+/** Space for a label of the time axis. */
 const LABEL_WIDTH = 75;
 
 const clockText = (seconds: number): string => new Date(seconds * 1000).toTimeString().slice(0, 8);

@@ -50,7 +50,7 @@ function Parts({
 }: {
   readonly parts: readonly Part[];
   readonly size: Size;
-  /** The room for the name of the prefix around them; 0 if there is none. */
+  /** The space for the name of the prefix around them; 0 if there is none. */
   readonly fromTop: number;
 }) {
   const { width } = size;
@@ -86,7 +86,7 @@ function Tile({ part, size }: { readonly part: Part; readonly size: Size }) {
   const title = `${part.name}: ${part.amount}`;
   const lines = labelOf(part, size);
   const labelPx = lines.length * LINE_PX + PADDING_PX;
-  const hasRoom = lines.length > 0 && size.height >= 2 * labelPx;
+  const hasCapacity = lines.length > 0 && size.height >= 2 * labelPx;
   return (
     <>
       {part.link === undefined ? (
@@ -96,7 +96,7 @@ function Tile({ part, size }: { readonly part: Part; readonly size: Size }) {
           {lines.join('\n')}
         </a>
       )}
-      {hasRoom && part.parts !== undefined && (
+      {hasCapacity && part.parts !== undefined && (
         <Parts parts={part.parts} size={size} fromTop={labelPx} />
       )}
     </>

@@ -42,7 +42,7 @@ export interface BodyWriter {
 interface OpenStream {
   readonly receiver: StreamReceiver;
   sendWindowBytes: number;
-  /** Since the server was last told that there is room again. */
+  /** Since the server was last told that there is space again. */
   receivedBytes: number;
 }
 

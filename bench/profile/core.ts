@@ -40,7 +40,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
 
 /**
  * Calls the handlers of a member in this process, with no socket and no gRPC, and prints the rate and
- * the profile: what the rooms below the transport can do, which a faster transport would lay open.
+ * the profile: what the modules below the transport can do, which a faster transport would lay open.
  */
 export async function profileCore(options: Options): Promise<void> {
   const config = { ...defaultConfig(), dataDir: join(benchDirectory(), 'data') };

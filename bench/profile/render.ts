@@ -6,11 +6,11 @@ const TOP_OWNERS = 12;
 
 /** A profile as Markdown tables. */
 export function renderProfile(summary: ProfileSummary): string {
-  const { seconds, idleShare, functions, rooms, charged } = summary;
+  const { seconds, idleShare, functions, modules, charged } = summary;
   return [
     `Main thread: ${formatNumber(seconds)} s, idle ${percent(idleShare)}. What follows are shares of the rest.`,
     '',
-    ...table('room, with what it calls of the runtime', rooms.slice(0, TOP_OWNERS)),
+    ...table('module, with what it calls of the runtime', modules.slice(0, TOP_OWNERS)),
     ...table('function, self time', functions.slice(0, TOP)),
     ...table('function of src/, with what it calls of the runtime', charged.slice(0, TOP)),
   ].join('\n');

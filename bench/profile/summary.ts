@@ -26,7 +26,7 @@ export interface CpuProfile {
 }
 
 export interface SelfTime {
-  /** Function and place, e.g. `apply (src/server/apply/apply-loop.ts:120)`, or a room. */
+  /** Function and place, e.g. `apply (src/server/apply/apply-loop.ts:120)`, or a module. */
   name: string;
   /** Share of the time the main thread was not idle, 0 to 1. */
   share: number;
@@ -39,8 +39,8 @@ export interface ProfileSummary {
   idleShare: number;
   /** Self time by function. */
   functions: SelfTime[];
-  /** Time by room of src/, package, or part of the runtime that no room called. */
-  rooms: SelfTime[];
+  /** Time by module of src/, package, or part of the runtime that no module called. */
+  modules: SelfTime[];
   /** Self time of the functions of src/ and of what they call of the runtime. */
   charged: SelfTime[];
 }
@@ -48,14 +48,14 @@ export interface ProfileSummary {
 const IDLE = '(idle)';
 const PRELOAD = new URL('./preload.js', import.meta.url).href;
 
-/** Where a frame belongs: `room` is undefined for the runtime's own code. */
+/** Where a frame belongs: `module` is undefined for the runtime's own code. */
 interface Place {
   name: string;
-  room: string | undefined;
+  module: string | undefined;
   isSource: boolean;
 }
 
-/** Self time by function, room and caller. Compiled positions are mapped back to the sources. */
+/** Self time by function, module and caller. Compiled positions are mapped back to the sources. */
 export function summarise(profile: CpuProfile): ProfileSummary {
   const selfUs = new Map<number, number>();
   for (const [index, id] of profile.samples.entries()) {
@@ -64,7 +64,7 @@ export function summarise(profile: CpuProfile): ProfileSummary {
   const parents = new Map<number, ProfileNode>();
   for (const node of profile.nodes) for (const id of node.children ?? []) parents.set(id, node);
   const functions = new Tally();
-  const rooms = new Tally();
+  const modules = new Tally();
   const charged = new Tally();
   let totalUs = 0;
   let idleUs = 0;
@@ -80,7 +80,7 @@ export function summarise(profile: CpuProfile): ProfileSummary {
     const place = placeOf(node.callFrame);
     functions.add(place.name, us);
     const owner = ownerOf(node, parents);
-    rooms.add(owner?.room ?? runtimePart(node.callFrame), us);
+    modules.add(owner?.module ?? runtimePart(node.callFrame), us);
     if (owner?.isSource === true) charged.add(owner.name, us);
   }
   const busyUs = totalUs - idleUs;
@@ -88,7 +88,7 @@ export function summarise(profile: CpuProfile): ProfileSummary {
     seconds: totalUs / 1e6,
     idleShare: idleUs / totalUs,
     functions: functions.shares(busyUs),
-    rooms: rooms.shares(busyUs),
+    modules: modules.shares(busyUs),
     charged: charged.shares(busyUs),
   };
 }
@@ -119,7 +119,7 @@ class Tally {
 function ownerOf(node: ProfileNode, parents: ReadonlyMap<number, ProfileNode>): Place | undefined {
   for (let at: ProfileNode | undefined = node; at !== undefined; at = parents.get(at.id)) {
     const place = placeOf(at.callFrame);
-    if (place.room !== undefined) return place;
+    if (place.module !== undefined) return place;
   }
   return undefined;
 }
@@ -144,23 +144,23 @@ function placeOf(frame: CallFrame): Place {
 
 function findPlace(frame: CallFrame): Place {
   const functionName = frame.functionName === '' ? '(anonymous)' : frame.functionName;
-  if (frame.url === '') return { name: functionName, room: undefined, isSource: false };
+  if (frame.url === '') return { name: functionName, module: undefined, isSource: false };
   if (!frame.url.startsWith('file:')) {
     const name = `${functionName} (${frame.url}:${frame.lineNumber + 1})`;
-    return { name, room: undefined, isSource: false };
+    return { name, module: undefined, isSource: false };
   }
   const { source, lineSuffix } = sourceOf(frame);
   const inPackage = /node_modules\/((?:@[^/]+\/)?[^/]+)\/(.*)$/.exec(source);
   if (inPackage !== null) {
-    const [, room, file] = inPackage;
-    return { name: `${functionName} (${room}/${file}${lineSuffix})`, room, isSource: false };
+    const [, module, file] = inPackage;
+    return { name: `${functionName} (${module}/${file}${lineSuffix})`, module, isSource: false };
   }
   const file = relative(repositoryRoot, source);
-  const room = file.split('/').slice(0, 2).join('/');
+  const module = file.split('/').slice(0, 2).join('/');
   return {
     name: `${functionName} (${file}${lineSuffix})`,
-    room,
-    isSource: room.startsWith('src/'),
+    module,
+    isSource: module.startsWith('src/'),
   };
 }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { repositoryRoot } from '../../test/support/repository.js';
 import { benchDirectory } from '../directories.js';
 
-/** Room for the `struct settings` of each program. */
+/** Space for the `struct settings` of each program. */
 const SETTINGS_BYTES = 64;
 
 /** Runs a tool to its end and returns what it printed. */

@@ -188,8 +188,9 @@ class BufferingReceiver implements StreamReceiver {
 
   #keep(bytes: Buffer): void {
     this.#earlyBytes += MESSAGE_BYTES + bytes.length;
-    const hasRoom = this.#early.length < MAX_EARLY_MESSAGES || this.#earlyBytes <= MAX_EARLY_BYTES;
-    if (hasRoom) this.#early.push(bytes);
+    const hasCapacity =
+      this.#early.length < MAX_EARLY_MESSAGES || this.#earlyBytes <= MAX_EARLY_BYTES;
+    if (hasCapacity) this.#early.push(bytes);
     else this.refuse(new EtcdError('RequestTooManyRequests'));
   }
 

@@ -108,7 +108,7 @@ function addedBy(auth: AuthState, kind: RequestKind, body: Buffer): Partial<Auth
 }
 
 /**
- * Reserves room until the returned reply function is called.
+ * Reserves space until the returned reply function is called.
  * @throws RpcError at a limit
  */
 function reserving(limits: AuthLimits, added: Partial<AuthAmount>, reply: Reply): Reply {

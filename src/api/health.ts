@@ -61,7 +61,7 @@ class HealthWatch implements StreamReceiver {
   readonly #call: StreamCall;
   readonly #state: ServingState;
   /** False while the client does not read. Then only the newest status is kept for it. */
-  #hasRoom = true;
+  #hasCapacity = true;
   #pendingStatus: ServingStatus | undefined;
 
   constructor(call: StreamCall, state: ServingState) {
@@ -80,14 +80,15 @@ class HealthWatch implements StreamReceiver {
   }
 
   tell(status: ServingStatus): void {
-    if (this.#hasRoom) this.#hasRoom = this.#call.write(HealthCheckResponse.encode({ status }));
+    if (this.#hasCapacity)
+      this.#hasCapacity = this.#call.write(HealthCheckResponse.encode({ status }));
     else this.#pendingStatus = status;
   }
 
   halfClosed(): void {}
 
   drained(): void {
-    this.#hasRoom = true;
+    this.#hasCapacity = true;
     const status = this.#pendingStatus;
     this.#pendingStatus = undefined;
     if (status !== undefined) this.tell(status);

@@ -29,15 +29,15 @@ export const PATIENCE_MS = 10_000;
 /** … plus this much for each message that it has read: 128 KB/s in the long run. */
 const PATIENCE_PER_MESSAGE_MS = 250;
 const PATIENCE_CHECK_MS = 250;
-const ROOM_CHECK_MS = 100;
+const SPACE_CHECK_MS = 100;
 /**
  * An open snapshot keeps tables on disk that are deleted otherwise. So a client that has read nothing for this
- * long is disconnected, if the disk has no room to rewrite beside it.
+ * long is disconnected, if the disk has no space to rewrite beside it.
  */
 export const STALLED_MS = 60_000;
 
 /** Otherwise the member would go out of service, which ends the snapshot too. */
-const roomNeededError = (): RpcError =>
+const spaceNeededError = (): RpcError =>
   new RpcError(
     GrpcCode.unavailable,
     'the snapshot keeps disk space that this member needs: free space, or ask another member',
@@ -103,8 +103,8 @@ class SnapshotCall implements StreamReceiver {
     if (!(await places.take(this.#closed.signal))) throw new EtcdError('RequestTooManyRequests');
     // It keeps tables from its first pass over the data, long before the first message.
     const stopChecking = clock.setInterval(() => {
-      if (server.backend.space.isNeededBack) this.#call.end(roomNeededError());
-    }, ROOM_CHECK_MS);
+      if (server.backend.space.isNeededBack) this.#call.end(spaceNeededError());
+    }, SPACE_CHECK_MS);
     try {
       await this.#sendDatabase();
     } finally {
@@ -143,11 +143,11 @@ class SnapshotCall implements StreamReceiver {
   /** Resolves when the next message may be sent; rejects when the client is gone. */
   async #send(message: Omit<SnapshotResponse, 'header'>): Promise<void> {
     this.#closed.signal.throwIfAborted();
-    const hasRoom = this.#call.write(SnapshotResponse.encode(message));
+    const hasCapacity = this.#call.write(SnapshotResponse.encode(message));
     // If this write ended the call, `drained` will never be called.
     this.#closed.signal.throwIfAborted();
     this.#messages++;
-    if (!hasRoom) {
+    if (!hasCapacity) {
       await this.#waitForClient();
     } else if (this.#messages % MESSAGES_PER_TURN.value === 0) {
       await nextTurn(this.#dependencies.clock);
@@ -179,8 +179,8 @@ class SnapshotCall implements StreamReceiver {
     const { backend } = this.#dependencies.server;
     const messages = this.#messages;
     // A store that has ended ends its readers itself.
-    const roomBytes = await backend.space.roomFor('besideReader').catch(() => 0);
+    const freeBytes = await backend.space.freeSpaceFor('besideReader').catch(() => 0);
     const isStalled = messages === this.#messages && !this.#closed.signal.aborted;
-    if (isStalled && roomBytes < 0) this.#call.end(slowStreamError());
+    if (isStalled && freeBytes < 0) this.#call.end(slowStreamError());
   }
 }

@@ -28,7 +28,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server, configured),
-    room: (asksBack) => server.raft.space.answer(asksBack),
+    freeSpace: (asksBack) => server.raft.space.answer(asksBack),
     linkTested: () => server.raft.tests.linkTested(),
     standing: (question) => server.standingAnswers.answer(question),
     replace: (request) => server.replacements.replace(request),

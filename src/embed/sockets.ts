@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Config, ListenUrl } from '../config/index.js';
 import { ofFreeSpace } from '../findings/index.js';
-import { Access, answerWithoutRoom } from '../http/index.js';
+import { Access, answerOnFullDisk } from '../http/index.js';
 import type { StartActivity } from '../server/index.js';
 import type { FullDisk, Restarts } from '../start/index.js';
 import { nodeDisk } from '../storage/disk.js';
@@ -81,16 +81,16 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
 }
 
 /** While the disk is too full to open the data, answers only probes and the web UI. The peer port stays closed. */
-export async function outOfServiceUntilRoom(
+export async function outOfServiceUntilFreeSpace(
   config: Config,
-  run: { readonly repairs: Pick<Restarts, 'untilRoom'>; readonly fullDisk: FullDisk },
+  run: { readonly repairs: Pick<Restarts, 'untilFreeSpace'>; readonly fullDisk: FullDisk },
   dependencies: SocketDependencies,
 ): Promise<void> {
   const { disk_full: full } = await ofFreeSpace(config, nodeDisk, 0);
   const { hadNoAuth, lastMembers, initialNames } = run.fullDisk;
   const known = { detail: (hadNoAuth && full) || '', lastMembers, initialNames };
   const handler: RequestListener = (request, response) =>
-    answerWithoutRoom(request, response, known);
+    answerOnFullDisk(request, response, known);
   const access = new Access(httpOptions(config), dependencies);
   const ofClients: RequestListener = (request, response) => {
     if (access.admit(request, response)) handler(request, response);
@@ -100,10 +100,10 @@ export async function outOfServiceUntilRoom(
   try {
     for (const listeners of [sockets.clients, sockets.httpClients])
       listeners.follow(OUT, { handler: ofClients });
-    sockets.metrics.follow(OUT, { handler: answerWithoutRoom });
+    sockets.metrics.follow(OUT, { handler: answerOnFullDisk });
     if (config.listenUiUrls.length > 0)
       sockets.webUi.serveHttp(await openWebUi(config, { ...dependencies, metrics: handler }));
-    await run.repairs.untilRoom();
+    await run.repairs.untilFreeSpace();
   } finally {
     await closeAll(sockets);
   }

@@ -34,7 +34,7 @@ import { sharedSettingsOf } from './shared-settings.js';
 import {
   bindAll,
   closeAll,
-  outOfServiceUntilRoom,
+  outOfServiceUntilFreeSpace,
   type Sockets,
   servedUrl,
   withBoundPorts,
@@ -59,7 +59,7 @@ export interface StartDependencies {
   /** The member does not keep the process alive. Its clock must be of the same kind. */
   readonly isBackground: boolean;
   /**
-   * The process is this member's alone. Only then may it wait for room on a full disk, and give LevelDB a path that
+   * The process is this member's alone. Only then may it wait for free space on a full disk, and give LevelDB a path that
    * follows its directory: LevelDB tells the databases of a process's threads apart by their paths.
    */
   readonly ownsProcess?: boolean;
@@ -146,7 +146,7 @@ export async function startMember(
     activity,
     isRepairing: () => repairs.isUnderWay,
   };
-  if (repairs.lacksRoom) await outOfServiceUntilRoom(run.listening ?? config, run, binding);
+  if (repairs.lacksSpace) await outOfServiceUntilFreeSpace(run.listening ?? config, run, binding);
   const sockets = await bindAll(run.listening ?? config, binding);
   run.listening ??= withBoundPorts(config, sockets);
   let server: GuardedServer;

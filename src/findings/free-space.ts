@@ -5,7 +5,7 @@ import { anyOf, type Found, sizeText } from './catalog.js';
 
 /** One WAL file. */
 const FULL_BYTES = 64e6;
-/** Room for the next WAL files, and for a merge of LevelDB's tables. */
+/** Free space for the next WAL files, and for a merge of LevelDB's tables. */
 const RESERVE_BYTES = 256e6;
 
 /** The free space on the disks of the store and the WAL. */

@@ -5,4 +5,4 @@ export { MemberHttp, type MemberHttpOptions } from './handler.js';
 export { BlankPeerHandler, createPeerHandler, type PeerServices } from './peer-handler.js';
 export { Profiles } from './profiles.js';
 export { ignoreBody } from './request-body.js';
-export { answerWhileStarting, answerWithoutRoom, type ClosedData, isProbe } from './starting.js';
+export { answerOnFullDisk, answerWhileStarting, type ClosedData, isProbe } from './starting.js';

@@ -19,7 +19,7 @@ import {
   questionOf,
   type ReplacementRequest,
   type ResizeRequest,
-  type RoomReport,
+  type SpaceReport,
   STATE_PATH,
   STATE_PIECE_PATH,
   type Standing,
@@ -52,7 +52,7 @@ export interface PeerServices {
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
-  room(asksBack: boolean): RoomReport;
+  freeSpace(asksBack: boolean): SpaceReport;
   /**
    * Called when another member tests its link to this one. Returns whether this member could store entries.
    */
@@ -105,7 +105,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
     '/kvorum/has-had-leader': kvorumAnswerer(() => String(services.facts().hasHadLeader)),
     '/kvorum/room': kvorumAnswerer(({ url = '' }) =>
-      JSON.stringify(services.room(url.endsWith(ASK_BACK))),
+      JSON.stringify(services.freeSpace(url.endsWith(ASK_BACK))),
     ),
     [LINK_PATH]: postAnswerer(async (body) => linkTestAnswer(body, services.linkTested())),
     [STANDING_PATH]: standingAnswerer(services),

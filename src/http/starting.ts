@@ -80,7 +80,7 @@ export interface ClosedData {
 }
 
 /** Answers probes while the disk is too full to open the data. */
-export function answerWithoutRoom(
+export function answerOnFullDisk(
   request: IncomingMessage,
   response: ServerResponse,
   known: ClosedData = {},

@@ -39,7 +39,7 @@ export class CacheBudget {
   }
 
   /** How much more the cache may hold. */
-  get roomBytes(): number {
+  get leftBytes(): number {
     return this.#mostBytes - this.#log.sizeBytes;
   }
 

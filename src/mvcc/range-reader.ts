@@ -49,9 +49,9 @@ export class SlicedReader implements RangeReader {
     const { count } = this;
     const wanted = read.countOnly ? 0 : Math.min(count, read.limit);
     const list = new RecordList();
-    const hasRoom = (): boolean =>
+    const hasCapacity = (): boolean =>
       list.fieldBytes < (list.storedCount > 0 ? maxStoredBytes : maxBytes);
-    while (this.found < wanted && hasRoom()) {
+    while (this.found < wanted && hasCapacity()) {
       while (!cursor.next()) {
         invariant(!cursor.isAtEnd, 'a range has the keys that were counted');
         yield;

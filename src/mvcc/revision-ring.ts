@@ -43,7 +43,7 @@ export class RevisionRing {
   }
 
   push(main: number, code: number, address: number): void {
-    if (this.endNumber - this.firstNumber === this.capacity) this.makeRoom();
+    if (this.endNumber - this.firstNumber === this.capacity) this.makeSpace();
     const slot = this.endNumber++ & (this.capacity - 1);
     this.mains[slot] = main;
     this.codes[slot] = code;
@@ -104,7 +104,7 @@ export class RevisionRing {
     this.firstNumber++;
   }
 
-  private makeRoom(): void {
+  private makeSpace(): void {
     if (this.capacity === MAX_CAPACITY.value) {
       this.dropFirst();
       return;

@@ -102,17 +102,17 @@ export interface StoreSpace {
   /** The size of the list, and the size at which it should be shortened. */
   readonly listBytes: number;
   readonly listLimitBytes: number;
-  /** What the member waits for beyond the usual room. */
+  /** What the member waits for beyond the usual space. */
   readonly wantedBytes: number;
   /** Whether a reader keeps the present tables of a region on disk. */
   isKept(region: SpaceRegion): boolean;
   /** How much this work may write to the disk. */
-  roomFor(work: Work): Promise<number>;
+  freeSpaceFor(work: Work): Promise<number>;
   /** Gives the newest records a region. */
   writeTables(): Promise<void>;
   /** In ascending order. */
   regions(): Promise<SpaceRegion[]>;
-  /** Frees the space of the removed records in a region; resolves to its size. It may be refused for lack of room. */
+  /** Frees the space of the removed records in a region; resolves to its size. It may be refused for lack of space. */
   rewrite(region: SpaceRegion): Promise<number>;
   /** Frees the space of all other records that are gone, if that is worthwhile. It may be refused too. */
   freeMetadata(): Promise<void>;

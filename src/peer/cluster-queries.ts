@@ -15,7 +15,7 @@ import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
 import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
-import { ASK_BACK, decodeRoomReport, type RoomReport } from './room-report.js';
+import { ASK_BACK, decodeSpaceReport, type SpaceReport } from './space-report.js';
 import { questionHeaders, type Standing, type StandingQuestion } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
@@ -148,10 +148,10 @@ export class ClusterQueries {
   }
 
   /** Like {@link fact}. A leader then looks at all disks, and so does any member with `asksBack`. */
-  async room(urls: readonly string[], asksBack = false): Promise<RoomReport | undefined> {
+  async freeSpace(urls: readonly string[], asksBack = false): Promise<SpaceReport | undefined> {
     const path = `/kvorum/room${asksBack ? ASK_BACK : ''}`;
     const text = await Promise.any(urls.map((url) => this.#getIfKnown(url, path)));
-    return text === undefined ? undefined : decodeRoomReport(text);
+    return text === undefined ? undefined : decodeSpaceReport(text);
   }
 
   /**

@@ -41,9 +41,9 @@ export type { ClockOffset } from './prober.js';
 export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 export type { Answer } from './request-scope.js';
 export { decodeResizeRequest, type ResizeRequest } from './resize-request.js';
-export { ASK_BACK, type RoomReport, type RoomState } from './room-report.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
+export { ASK_BACK, type SpaceReport, type SpaceState } from './space-report.js';
 export {
   type CommittedEntry,
   encodeStanding,

@@ -159,7 +159,7 @@ function handleAppendResponse(core: RaftCore, progress: Progress, response: Mess
     announce(core, index);
     return;
   }
-  // There is room for more messages, so fill it. The loop ends, because every message uses some of the room
+  // There is space for more messages, so fill it. The loop ends, because every message uses some of the space
   // or of the log.
   while (maybeSendAppend(core, progress, false)) {}
   if (progress.id === core.leadTransferee && progress.match === core.log.lastIndex()) {

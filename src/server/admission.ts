@@ -13,8 +13,8 @@ import { ENTRY_OVERHEAD_BYTES } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
 import { MAX_BATCH_BYTES, type PendingWrite } from './replication/proposals.js';
 import type { RaftDriver } from './replication/raft-driver.js';
-import type { DiskRoom } from './space/disk-room.js';
 import type { Cost } from './space/entry-cost.js';
+import type { FreeSpace } from './space/free-space.js';
 import { type Alarms, AlarmType } from './state/alarms.js';
 
 /** Members that forward a write give up after 7 s or more, and it should not enter the log after that. */
@@ -25,8 +25,8 @@ const TOO_LARGE =
 
 export interface AdmissionDependencies {
   readonly clock: Clock;
-  readonly room: Pick<
-    DiskRoom,
+  readonly freeSpace: Pick<
+    FreeSpace,
     | 'decision'
     | 'sizeOf'
     | 'costOf'
@@ -60,7 +60,7 @@ interface WaitingWrite extends PendingWrite {
 /**
  * The queue in front of the Raft log. A write waits here while disk space is short. A write that another member has
  * forwarded also waits while Raft refuses proposals. Waiting writes are tried in order of arrival, each until its
- * deadline. A write that has room overtakes those that have none, so deletions and compactions can still free space.
+ * deadline. A write that fits overtakes those that do not, so deletions and compactions can still free space.
  *
  * Only this member's own clients can be told of a refusal. A forwarded write that is given up is only counted.
  */
@@ -82,7 +82,7 @@ export class Admission {
    */
   submit(entries: readonly Uint8Array[], writeAt: (at: number) => PendingWrite): boolean {
     const { driver } = this.#dependencies;
-    if (this.#ifRoom(entries, () => driver.propose(entries))) return true;
+    if (this.#ifItFits(entries, () => driver.propose(entries))) return true;
     this.#add(entries.map((_, at) => writeAt(at)));
     return false;
   }
@@ -98,7 +98,7 @@ export class Admission {
     const isForThisLog = node.isLeader && (onlyInTerm === 0 || onlyInTerm === node.term);
     try {
       if (!isForThisLog) step();
-      if (!isForThisLog || this.#ifRoom(entries.map(dataOf), step)) return;
+      if (!isForThisLog || this.#ifItFits(entries.map(dataOf), step)) return;
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
       if (!error.isTemporary) {
@@ -112,11 +112,11 @@ export class Admission {
 
   /**
    * Judges all waiting writes anew: drops those whose time or term is over, admits those that can enter now, and tells
-   * `DiskRoom` which are still too large. Call it at each tick, after a measurement of the disks, and when the leader has changed.
+   * `FreeSpace` which are still too large. Call it at each tick, after a measurement of the disks, and when the leader has changed.
    */
   reviewWaiting(): void {
-    const { clock, node, room, metrics } = this.#dependencies;
-    room.forgetWrites();
+    const { clock, node, freeSpace, metrics } = this.#dependencies;
+    freeSpace.forgetWrites();
     if (this.#waiting.length === 0) return;
     const nowMs = clock.nowMs();
     for (const write of this.#waiting) {
@@ -128,24 +128,24 @@ export class Admission {
     this.#admit(this.#waiting.filter(({ isDone }) => !isDone));
     this.#waiting = this.#waiting.filter(({ isDone }) => !isDone);
     this.#waitingBytes = this.#waiting.reduce((sum, write) => sum + bytesOf(write), 0);
-    if (this.#waiting.length > 0) room.onStale();
+    if (this.#waiting.length > 0) freeSpace.onStale();
   }
 
-  #ifRoom(entries: readonly Uint8Array[], propose: () => void): boolean {
-    const { room, node } = this.#dependencies;
-    if (room.decision.lacksQuorum) return false;
+  #ifItFits(entries: readonly Uint8Array[], propose: () => void): boolean {
+    const { freeSpace, node } = this.#dependencies;
+    if (freeSpace.decision.lacksQuorum) return false;
     // A follower counts its entries when they come back from the leader.
-    const sizeBytes = node.isLeader ? room.sizeOf(entries) : 0;
-    if (node.isLeader && sizeBytes > room.leftFor('put')) return false;
+    const sizeBytes = node.isLeader ? freeSpace.sizeOf(entries) : 0;
+    if (node.isLeader && sizeBytes > freeSpace.leftFor('put')) return false;
     propose();
-    room.promise(sizeBytes);
+    freeSpace.promise(sizeBytes);
     return true;
   }
 
   #add(writes: readonly Omit<WaitingWrite, 'cost' | 'isDone'>[]): void {
-    const { clock, room, metrics } = this.#dependencies;
+    const { clock, freeSpace, metrics } = this.#dependencies;
     const priced = writes.map((write) => {
-      const cost = room.costOf(isChange(write) ? [] : [write.entry]);
+      const cost = freeSpace.costOf(isChange(write) ? [] : [write.entry]);
       return { ...write, cost, isDone: false };
     });
     this.#admit(priced);
@@ -158,12 +158,12 @@ export class Admission {
       this.#waiting.push(write);
       this.#waitingBytes += bytesOf(write);
     }
-    room.onStale();
+    freeSpace.onStale();
   }
 
-  /** Proposes the writes that have room, up to one batch, and refuses those that will get none. */
+  /** Proposes the writes that fit, up to one batch, and refuses those that never will. */
   #admit(writes: readonly WaitingWrite[]): void {
-    const { room, space } = this.#dependencies;
+    const { freeSpace, space } = this.#dependencies;
     const { explanation } = space;
     // Propose in parts of one Raft message each. A larger part could keep exceeding Raft's limit on uncommitted
     // entries, while newer proposals fit.
@@ -181,7 +181,7 @@ export class Admission {
         }
         parts.at(-1)?.push(write);
         admittedBytes += write.entry.length;
-        room.promise(this.#promiseOf(write));
+        freeSpace.promise(this.#promiseOf(write));
       } else if (verdict !== 'wait' && write.refuse !== undefined) {
         write.isDone = true;
         const reason = verdict === 'full' ? explanation : TOO_LARGE;
@@ -190,7 +190,7 @@ export class Admission {
     }
     const refusedAt = parts.findIndex((part) => !this.#propose(part));
     for (const write of refusedAt < 0 ? [] : parts.slice(refusedAt).flat())
-      room.promise(-this.#promiseOf(write));
+      freeSpace.promise(-this.#promiseOf(write));
   }
 
   #promiseOf({ cost }: WaitingWrite): number {
@@ -224,23 +224,24 @@ export class Admission {
   }
 
   #decide(write: WaitingWrite, refusesPuts: boolean): 'go' | 'wait' | 'full' | 'too large' {
-    const { room, node, alarms } = this.#dependencies;
+    const { freeSpace, node, alarms } = this.#dependencies;
     const { sizeBytes, work } = write.cost;
     if (work === 'put' && refusesPuts) {
       // Another member's put can be refused only through the log. So let it in if the NOSPACE alarm will refuse it
       // there, or forward it if this member no longer leads.
-      const fits = alarms.isRaised(AlarmType.noSpace) && sizeBytes <= room.leftFor('deletion');
+      const fits = alarms.isRaised(AlarmType.noSpace) && sizeBytes <= freeSpace.leftFor('deletion');
       return write.refuse === undefined && (fits || !node.isLeader) ? 'go' : 'full';
     }
     if (work === undefined || !node.isLeader) return 'go';
-    // While any room for puts is left, a put may exceed that room. Otherwise small puts would keep a large one out for
+    // While any free space for puts is left, a put may exceed it. Otherwise small puts would keep a large one out for
     // ever.
-    if (work === 'put' && (room.decision.lacksQuorum || room.leftFor('put') <= 0)) return 'wait';
+    if (work === 'put' && (freeSpace.decision.lacksQuorum || freeSpace.leftFor('put') <= 0))
+      return 'wait';
     const floor = work === 'put' ? 'catchUp' : 'deletion';
-    if (sizeBytes <= room.leftFor(floor)) return 'go';
-    if (sizeBytes <= room.measuredFor(floor)) return 'wait';
-    room.refuseWrite(sizeBytes);
-    return room.decision.isExhausted ? 'too large' : 'wait';
+    if (sizeBytes <= freeSpace.leftFor(floor)) return 'go';
+    if (sizeBytes <= freeSpace.measuredFor(floor)) return 'wait';
+    freeSpace.refuseWrite(sizeBytes);
+    return freeSpace.decision.isExhausted ? 'too large' : 'wait';
   }
 }
 

@@ -17,14 +17,17 @@ export interface MemberSnapshotsDependencies {
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'resumeAppends'>;
   readonly node: Pick<RaftView, 'isMissingOnFollower' | 'reportedIndex'>;
-  readonly room: { readonly walAllowanceBytes: number; snapshotEnded(hasFitted: boolean): void };
+  readonly freeSpace: {
+    readonly walAllowanceBytes: number;
+    snapshotEnded(hasFitted: boolean): void;
+  };
   readonly owner: SnapshotsOwner;
 }
 
 export interface SnapshotsOwner {
   /** Called in the step in which an installed state appears. */
   installed(snapshot: Snapshot): void;
-  /** Members that are short of room need the entries after this one. */
+  /** Members that are short of space need the entries after this one. */
   readonly neededIndex: number;
   /** The member must stop. */
   failed(error: Error): void;
@@ -42,7 +45,7 @@ export class MemberSnapshots {
   #clusterVersion: string | undefined;
 
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
-    const { scope, clock, driver, node, room, owner } = dependencies;
+    const { scope, clock, driver, node, freeSpace, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
     const { log, state, snapshotter, staging, snapDirectory, disk } = data;
     const { backend, cluster } = state;
@@ -59,7 +62,7 @@ export class MemberSnapshots {
     log.storage.evicted = this.diskLog;
     this.incoming = new IncomingSnapshots(
       { snapDirectory },
-      { staging, disk, clock, logger, driver, room, space: backend.space },
+      { staging, disk, clock, logger, driver, freeSpace, space: backend.space },
     );
     this.#truncator = new LogTruncator(
       {
@@ -86,7 +89,7 @@ export class MemberSnapshots {
         isAwaited: (index) => Boolean(options.backupUrl) || node.isMissingOnFollower(index),
         lowestHeldIndex: () => this.holds.lowest,
         neededIndex: () => owner.neededIndex,
-        allowedBytes: () => room.walAllowanceBytes,
+        allowedBytes: () => freeSpace.walAllowanceBytes,
         storeBytes: () => backend.liveBytes,
       },
       { truncatedIndex: log.snapshotIndex, appliedIndex: backend.consistentIndex },

@@ -46,7 +46,7 @@ export interface PeerLinkDependencies {
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
   /** See {@link OutgoingSnapshots}. */
-  readonly roomOf?: (id: NodeId) => number;
+  readonly freeSpaceOf?: (id: NodeId) => number;
 }
 
 /** Decides whose messages reach Raft (`start/timeline-guard.ts`). */
@@ -142,7 +142,7 @@ export class PeerLink {
       backend: dependencies.backend,
       holds: dependencies.holds,
       formats: dependencies.formats,
-      roomOf: dependencies.roomOf,
+      freeSpaceOf: dependencies.freeSpaceOf,
       isLinkBroken: (id) => this.#health?.of(id)?.isLinkBroken === true,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {

@@ -38,8 +38,8 @@ import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
 import { causeNamed, type ServiceCause, ServiceState } from './service-state.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
-import { DiskRoom } from './space/disk-room.js';
-import { type OtherRoom, PeerRooms } from './space/peer-rooms.js';
+import { FreeSpace } from './space/free-space.js';
+import { type OtherSpace, PeerSpace } from './space/peer-space.js';
 import { SpaceMonitor, type SpaceOwner } from './space/space-monitor.js';
 import { AlarmType } from './state/alarms.js';
 
@@ -100,7 +100,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   readonly health: Health;
   readonly tests: MemberTests;
   readonly leadership: Leadership;
-  readonly #peerRooms: PeerRooms;
+  readonly #peerSpace: PeerSpace;
   readonly #admission: Admission;
   readonly #options: ServerOptions;
   readonly #dependencies: ReplicaDependencies;
@@ -140,12 +140,20 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const node = createRaftNode(options, log, applied, dependencies);
     const ids = new RequestIds(memberId, clock.unixMs());
     const storeDirectory = layoutOf(options.dataDir).memberDirectory;
-    const room = new DiskRoom({ ...data, ...state, wal, storeDirectory });
-    const driver = new RaftDriver(options, { node, storage, wal, backend, room, clock, logger });
+    const freeSpace = new FreeSpace({ ...data, ...state, wal, storeDirectory });
+    const driver = new RaftDriver(options, {
+      node,
+      storage,
+      wal,
+      backend,
+      freeSpace,
+      clock,
+      logger,
+    });
     backend.follow(driver.durable);
     this.ids = ids;
     this.driver = driver;
-    const snapshotParts = { clock, scope, logger, driver, node, room, owner: this };
+    const snapshotParts = { clock, scope, logger, driver, node, freeSpace, owner: this };
     const snapshots = new MemberSnapshots(options, data, snapshotParts);
     this.#snapshots = snapshots;
     this.#leaderLoss = new LeaderLoss(
@@ -156,12 +164,12 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const timeoutMs = requestTimeoutMs(options);
     const timing = { memberId, tickMs, electionTicks, timeoutMs, priority: options.leaderPriority };
     // All components get the same `parts`, and each one's type declares which of them it uses.
-    const own = { logger: this.#logger, ids, driver, node, room, peers, snapshots };
+    const own = { logger: this.#logger, ids, driver, node, freeSpace, peers, snapshots };
     const parts = { ...dependencies, ...data, ...state, ...log, ...own };
     const timeouts = new RequestTimeouts({ memberId, electionTimeoutMs }, parts);
     const reads = new LinearizableReads({ timeoutMs, maxWaiting: MAX_WAITING_READS }, parts);
     const service = new ServiceState({ logger: this.#logger, reads });
-    const others = new PeerRooms({ ...parts, holds: snapshots.holds });
+    const others = new PeerSpace({ ...parts, holds: snapshots.holds });
     const space = new SpaceMonitor(options.maxWals, { ...parts, others, service, owner: this });
     const admission = new Admission(MAX_WAITING_BYTES, { ...parts, space });
     const disk = new DiskMonitor(timing, parts);
@@ -178,7 +186,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     this.intake = intake;
     this.health = health;
     this.tests = tests;
-    this.#peerRooms = others;
+    this.#peerSpace = others;
     this.#admission = admission;
     this.#diskMonitor = disk;
     this.proposals = new Proposals(
@@ -226,8 +234,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         holds,
         leaderLoss: this.#leaderLoss,
         formats,
-        roomOf: (id) =>
-          this.#peerRooms.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
+        freeSpaceOf: (id) =>
+          this.#peerSpace.all.find((other) => other.id === id)?.snapshotBytes ?? Infinity,
       },
     );
   }
@@ -263,7 +271,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   }
 
   get neededIndex(): number {
-    return this.#peerRooms.neededIndex((state) => state !== 'ample');
+    return this.#peerSpace.neededIndex((state) => state !== 'ample');
   }
 
   /** Whether this member or another one is out of service, as far as this one knows. */
@@ -275,15 +283,15 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     if (id === this.#data.log.memberId) return this.service.cause;
     const told = this.health.of(id)?.outOfServiceCause;
     if (told) return causeNamed(told);
-    const report = this.#peerRooms.all.find((other) => other.id === id && other.isOutOfService);
+    const report = this.#peerSpace.all.find((other) => other.id === id && other.isOutOfService);
     return report && (report.isSlow ? causeNamed(report.cause) : 'full');
   }
 
   /** Whether another voter's disk is full, and this member's is not. */
   get isPartnerFull(): boolean {
-    const isFullVoter = ({ state, isLearner }: OtherRoom): boolean =>
+    const isFullVoter = ({ state, isLearner }: OtherSpace): boolean =>
       state === 'full' && !isLearner;
-    return !this.space.isFull && this.#peerRooms.all.some(isFullVoter);
+    return !this.space.isFull && this.#peerSpace.all.some(isFullVoter);
   }
 
   get diskLog(): DiskLog {
@@ -406,7 +414,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const { log, state } = this.#data;
     const { isLeader, leadsAlone } = this.driver.node;
     const otherRole = state.cluster.isLearner(log.memberId) ? 'learner' : 'follower';
-    const others = leadsAlone ? [] : this.#peerRooms.all;
+    const others = leadsAlone ? [] : this.#peerSpace.all;
     return {
       role: isLeader ? 'leader' : otherRole,
       others: others.filter(({ isLearner }) => !isLearner),

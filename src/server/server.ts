@@ -415,7 +415,7 @@ export class KvorumServer {
     return this.raft.backlog.isStalled;
   }
 
-  /** Whether NOSPACE is raised, or would be if a disk had room for its entry. */
+  /** Whether NOSPACE is raised, or would be if a disk had free space for its entry. */
   get refusesPuts(): boolean {
     return this.raft.hasAlarm() || this.raft.space.explanation !== undefined;
   }

@@ -6,16 +6,16 @@ import type { Member } from '../membership/index.js';
 import { type KvorumServer, OUT_OF_SERVICE } from '../server/index.js';
 import type { ServerOptions } from '../server/options.js';
 import type { Disk } from '../storage/disk.js';
-import { roomIn } from '../storage/free-bytes.js';
+import { freeSpaceIn } from '../storage/free-bytes.js';
 import type { Work } from '../storage/space-budget.js';
 
 const CHECK_MS = 250;
-/** A little room may be enough for a start. It is tried as often as a supervisor would. */
+/** A little free space may be enough for a start. It is tried as often as a supervisor would. */
 const RETRY_MS = 5000;
 
 /**
  * A member that has not seen its disk fill in time, or starts on a full one, cannot keep its data open. If it has
- * peers, it is out of service until there is room, and then starts again. A single member ends, as etcd does.
+ * peers, it is out of service until there is space, and then starts again. A single member ends, as etcd does.
  */
 export class FullDisk {
   readonly #disk: Disk;
@@ -69,9 +69,9 @@ export class FullDisk {
     if ((this.#members?.length ?? byFlags) < 2) return false;
     const { backendPath } = layoutOf(dataDir);
     if (!(await this.#disk.exists(backendPath))) return false;
-    const hasRoom = await this.#hasRoom('rewrite');
-    if (hasRoom && !causesOf(failure).some(isOverDiskQuota)) return false;
-    this.#isQuotaHidden = hasRoom;
+    const hasSpace = await this.#hasSpace('rewrite');
+    if (hasSpace && !causesOf(failure).some(isOverDiskQuota)) return false;
+    this.#isQuotaHidden = hasSpace;
     const fields = { 'data-dir': dataDir, error: errorText(failure) };
     this.#logger.error(`${OUT_OF_SERVICE}: free space or enlarge the volume`, fields);
     return true;
@@ -82,13 +82,15 @@ export class FullDisk {
     if (this.#isQuotaHidden) return await scope.sleep(RETRY_MS);
     for (let waitedMs = CHECK_MS; ; waitedMs += CHECK_MS) {
       await scope.sleep(CHECK_MS);
-      if (await this.#hasRoom(waitedMs < RETRY_MS ? 'rewrite' : 'alarm')) return;
+      if (await this.#hasSpace(waitedMs < RETRY_MS ? 'rewrite' : 'alarm')) return;
     }
   }
 
-  async #hasRoom(work: Work): Promise<boolean> {
+  async #hasSpace(work: Work): Promise<boolean> {
     const { dataDir = '', walDir } = this.#options ?? {};
-    const rooms = [dataDir, walDir || dataDir].map((path) => roomIn(this.#disk, path, work));
-    return Math.min(...(await Promise.all(rooms))) > 0;
+    const freeSpaces = [dataDir, walDir || dataDir].map((path) =>
+      freeSpaceIn(this.#disk, path, work),
+    );
+    return Math.min(...(await Promise.all(freeSpaces))) > 0;
   }
 }

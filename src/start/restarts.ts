@@ -20,7 +20,7 @@ export interface Stoppable {
 /**
  * Restarts a member within its process. A member that finds damage in its store closes everything,
  * so that clients and the leadership move to other members. Its next start repairs the store.
- * So does one whose disk is full; its next start comes when there is room.
+ * So does one whose disk is full; its next start comes when there is space.
  * An unused cluster of one starts again to give way to the cluster that lists it.
  */
 export class Restarts implements Repairs {
@@ -30,7 +30,7 @@ export class Restarts implements Repairs {
   lateCall: Call | undefined;
   readonly #scope: Scope;
   readonly #fullDisk: FullDisk | undefined;
-  #lacksRoom = false;
+  #lacksSpace = false;
   #recentDamages = 0;
   #damagedMs = Number.NEGATIVE_INFINITY;
 
@@ -43,13 +43,13 @@ export class Restarts implements Repairs {
     return this.#scope.signal;
   }
 
-  /** Whether the last run or start has failed on a full disk. Then the next start begins with {@link untilRoom}. */
-  get lacksRoom(): boolean {
-    return this.#lacksRoom;
+  /** Whether the last run or start has failed on a full disk. Then the next start begins with {@link untilFreeSpace}. */
+  get lacksSpace(): boolean {
+    return this.#lacksSpace;
   }
 
   /** Rejects at a stop. */
-  async untilRoom(): Promise<void> {
+  async untilFreeSpace(): Promise<void> {
     await this.#fullDisk?.wait(this.#scope);
   }
 
@@ -73,7 +73,7 @@ export class Restarts implements Repairs {
           } catch (failure) {
             // A stop ends the start with some error. The note on the disk keeps the damage known.
             const isKnown =
-              this.#lacksRoom ||
+              this.#lacksSpace ||
               error instanceof LateCallError ||
               damageBehind(error) !== undefined;
             if (this.signal.aborted && isKnown) return;
@@ -96,7 +96,7 @@ export class Restarts implements Repairs {
     for (;;) {
       try {
         const member = await startOnce();
-        this.#lacksRoom = false;
+        this.#lacksSpace = false;
         return member;
       } catch (error) {
         await this.#pauseAfter(error);
@@ -112,10 +112,10 @@ export class Restarts implements Repairs {
     }
     if (damageBehind(failure) === undefined) {
       if (this.signal.aborted || (await this.#fullDisk?.isCauseOf(failure)) !== true) throw failure;
-      this.#lacksRoom = true;
+      this.#lacksSpace = true;
       return;
     }
-    this.#lacksRoom = false;
+    this.#lacksSpace = false;
     this.isUnderWay = true;
     const nowMs = this.#scope.nowMs();
     this.#recentDamages = nowMs - this.#damagedMs > CALM_MS ? 0 : this.#recentDamages + 1;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Disk } from './disk.js';
-import { type DiskSpace, roomFor, type Work } from './space-budget.js';
+import { type DiskSpace, freeSpaceFor, type Work } from './space-budget.js';
 import { writeBlocks } from './write-blocks.js';
 
 const PROBE = 'free-space.probe';
@@ -8,47 +8,47 @@ const PROBE = 'free-space.probe';
 const PROBE_BYTES = 64 << 10;
 /** Of its reserve, ext4 keeps this much even from root. */
 const UNUSABLE_BYTES = 16 << 20;
-/** Work of unknown size asks for room in steps of this size. */
-export const ROOM_STEP_BYTES = 1 << 20;
+/** Work of unknown size asks for free space in steps of this size. */
+export const SPACE_STEP_BYTES = 1 << 20;
 
 export async function spaceIn(disk: Disk, directory: string): Promise<DiskSpace> {
   const freeBytes = await freeBytesIn(disk, directory);
   const large = { freeBytes, sizeBytes: Infinity };
   // Only the size of a tiny disk matters.
-  if (roomFor('besideReader', large) > 0) return large;
+  if (freeSpaceFor('besideReader', large) > 0) return large;
   return { freeBytes, sizeBytes: (await disk.sizeBytes?.(directory).catch(() => 0)) || Infinity };
 }
 
-/** See {@link roomFor}. */
-export async function roomIn(disk: Disk, directory: string, work: Work): Promise<number> {
-  return roomFor(work, await spaceIn(disk, directory));
+/** See {@link freeSpaceFor}. */
+export async function freeSpaceIn(disk: Disk, directory: string, work: Work): Promise<number> {
+  return freeSpaceFor(work, await spaceIn(disk, directory));
 }
 
 /** For files that grow. Await the result before each write; it rejects with `refusal` if that does not fit. */
-export function roomGuard(
-  room: () => Promise<number>,
+export function spaceGuard(
+  freeSpace: () => Promise<number>,
   refusal: () => Error,
 ): (sizeBytes: number) => Promise<void> {
   let allowedBytes = 0;
   return async (sizeBytes) => {
     if (sizeBytes > allowedBytes) {
-      allowedBytes = Math.min(sizeBytes + ROOM_STEP_BYTES, await room());
+      allowedBytes = Math.min(sizeBytes + SPACE_STEP_BYTES, await freeSpace());
       if (sizeBytes > allowedBytes) throw refusal();
     }
     allowedBytes -= sizeBytes;
   };
 }
 
-/** The blocks of a file in this directory, for as long as `work` has room for them. */
-export async function* whileRoom<Block extends Uint8Array>(
+/** The blocks of a file in this directory, for as long as `work` has free space for them. */
+export async function* whileSpaceLasts<Block extends Uint8Array>(
   blocks: AsyncIterable<Block> | Iterable<Block>,
   disk: Disk,
   directory: string,
   work: Work,
 ): AsyncGenerator<Block> {
-  const take = roomGuard(
+  const take = spaceGuard(
     // The writer may still hold the blocks of the last step.
-    async () => (await roomIn(disk, directory, work)) - ROOM_STEP_BYTES,
+    async () => (await freeSpaceIn(disk, directory, work)) - SPACE_STEP_BYTES,
     () => new Error(`${directory} has too little free space`),
   );
   for await (const block of blocks) {
@@ -67,7 +67,7 @@ export async function freeBytesIn(disk: Disk, directory: string): Promise<number
     disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
   const reportedBytes = await ask();
   if (reportedBytes > 0 || !(await canWrite(disk, join(directory, PROBE)))) return reportedBytes;
-  // Somebody may have made room since the first report. Then the write says nothing about a reserve.
+  // Somebody may have freed space since the first report. Then the write says nothing about a reserve.
   const laterBytes = await ask();
   if (laterBytes > 0) return laterBytes;
   const reservedBytes = (await disk.reservedBytes?.(directory).catch(() => 0)) ?? 0;

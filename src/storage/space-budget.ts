@@ -20,7 +20,7 @@ export const LEAVES_FREE_BYTES = {
   put: 48 * MIB,
   /** What only saves work: dead revisions, old WAL, a checkpoint, the copy of a torn WAL file. */
   optional: 56 * MIB,
-  /** A rewrite of tables that a reader keeps, which frees nothing yet. A disk with this much *has room*. */
+  /** A rewrite of tables that a reader keeps, which frees nothing yet. A disk with this much is *ample*. */
   besideReader: 256 * MIB,
 } as const;
 
@@ -42,7 +42,7 @@ export const UNLIMITED: DiskSpace = { freeBytes: Infinity, sizeBytes: Infinity }
  * How much this work may write; negative if the disk lacks that much for it. On a tiny disk all amounts shrink, so
  * that puts can fill half of it. What is kept for regions and merges also shrinks with a small store.
  */
-export function roomFor(work: Work, space: DiskSpace, storeBytes = Infinity): number {
+export function freeSpaceFor(work: Work, space: DiskSpace, storeBytes = Infinity): number {
   const { freeBytes, sizeBytes } = space;
   const leftBytes = LEAVES_FREE_BYTES[work];
   const mergeBytes =
@@ -52,7 +52,7 @@ export function roomFor(work: Work, space: DiskSpace, storeBytes = Infinity): nu
   return freeBytes - Math.min(scale * leftBytes, leftBytes - (1 - share) * mergeBytes);
 }
 
-/** Dead revisions and old WAL may each take half of the optional room that there would be without them. */
-export function allowanceOf(takenBytes: number, roomBytes: number): number {
-  return Math.max(0, (takenBytes + roomBytes) / 2);
+/** Dead revisions and old WAL may each take half of the optional space that there would be without them. */
+export function allowanceOf(takenBytes: number, freeBytes: number): number {
+  return Math.max(0, (takenBytes + freeBytes) / 2);
 }

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { knob } from '../base/knob.js';
 import { type Disk, type DiskFile, promised } from './disk.js';
-import { withRoom } from './with-room.js';
+import { withCapacity } from './with-capacity.js';
 
 /** Small blocks are combined to this size, in one reused buffer. */
 const WRITE_BYTES = knob('write-blocks.WRITE_BYTES', 1 << 20, [1]);
@@ -30,7 +30,7 @@ export async function writeBlocks(
     onProgress?.(position);
   };
   for await (const block of content) {
-    buffer = withRoom(buffer, waitingBytes + block.length, waitingBytes);
+    buffer = withCapacity(buffer, waitingBytes + block.length, waitingBytes);
     waitingBytes += block.copy(buffer, waitingBytes);
     if (waitingBytes < WRITE_BYTES.value) continue;
     await flush();

@@ -60,14 +60,14 @@ describe('The answer to a keep-alive', () => {
     );
   });
 
-  it('is the same when the client has room for a few bytes at a time', async () => {
+  it('is the same when the client has space for a few bytes at a time', async () => {
     await fc.assert(
-      fc.property(id, ttl, fc.integer({ min: 1, max: 20 }), (lease, seconds, room) => {
+      fc.property(id, ttl, fc.integer({ min: 1, max: 20 }), (lease, seconds, capacity) => {
         const create = () => new KeepAliveMessage(headers.field(5), lease, seconds);
         const message = create();
         const bytes = Buffer.alloc(message.length);
-        for (let at = 0; at < bytes.length; at += room) {
-          message.read(bytes, at, Math.min(room, bytes.length - at));
+        for (let at = 0; at < bytes.length; at += capacity) {
+          message.read(bytes, at, Math.min(capacity, bytes.length - at));
         }
         assert.deepEqual(bytes, bytesOf(create()));
       }),

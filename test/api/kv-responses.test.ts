@@ -88,7 +88,7 @@ function asMessage(result: OpResult): Init<ResponseOp> {
   }
 }
 
-/** Reads a message as a connection does that has room for so many bytes at a time. */
+/** Reads a message as a connection does that has space for so many bytes at a time. */
 function inPieces(message: Message, sizes: Iterator<number>): Buffer {
   if (Buffer.isBuffer(message)) return message;
   const bytes = Buffer.alloc(message.length);

@@ -24,7 +24,7 @@ const FORBIDDEN = 999n;
 function createStream(isLeader: boolean, slots = new Semaphore(2000)) {
   const store = { revision: 1 };
   const written: [bigint, number, number][] = [];
-  const state = { ended: undefined as string | undefined, hasRoom: true, isPaused: false };
+  const state = { ended: undefined as string | undefined, hasCapacity: true, isPaused: false };
   const waiting = new Map<bigint, { answer(ttl: number): void; fail(error: Error): void }>();
   const begun: bigint[] = [];
   const callers: { isGone: boolean }[] = [];
@@ -60,7 +60,7 @@ function createStream(isLeader: boolean, slots = new Semaphore(2000)) {
       write: (message) => {
         const { header, id, ttl } = LeaseKeepAliveResponse.decode(bytesOf(message));
         written.push([id, ttl, header?.revision ?? 0]);
-        return state.hasRoom;
+        return state.hasCapacity;
       },
       setPaused: (isPaused) => {
         state.isPaused = isPaused;
@@ -180,7 +180,7 @@ describe('A stream of keep-alives', () => {
     );
   });
 
-  it('is paused while it has its share in progress, and leaves room for others', async () => {
+  it('is paused while it has its share in progress, and leaves space for others', async () => {
     const slots = new Semaphore(100);
     const [flood, other] = [createStream(false, slots), createStream(false, slots)];
     flood.ask(...idsUpTo(51));
@@ -217,7 +217,7 @@ describe('A stream of keep-alives', () => {
     const slots = new Semaphore(100);
     const { begun, state, waiting, ask } = createStream(false, slots);
     ask(...idsUpTo(500));
-    state.hasRoom = false;
+    state.hasCapacity = false;
     for (const { answer } of waiting.values()) answer(60);
     await settle();
     assert.deepEqual([begun.length, slots.freeCount, state.isPaused], [50, 100, true]);
@@ -238,12 +238,12 @@ describe('A stream of keep-alives', () => {
 
   it('waits for a client that reads slowly', () => {
     const { call, state, written, ask } = createStream(true);
-    state.hasRoom = false;
+    state.hasCapacity = false;
     ask(1n, 2n, 3n);
     assert.equal(written.length, 1);
     call.drained();
     assert.equal(written.length, 2);
-    state.hasRoom = true;
+    state.hasCapacity = true;
     call.drained();
     assert.equal(written.length, 3);
   });

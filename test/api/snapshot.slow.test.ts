@@ -12,7 +12,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { SnapshotRequest, SnapshotResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { DatabaseSnapshot } from '../../src/server/index.js';
 import { Backend, BUCKET_NAMES } from '../../src/storage/backend/index.js';
-import { roomFor } from '../../src/storage/space-budget.js';
+import { freeSpaceFor } from '../../src/storage/space-budget.js';
 import type { StreamCall, StreamMethod, StreamReceiver } from '../../src/transport/index.js';
 import { checkPages } from '../storage/bolt/page-census.js';
 import { type Content, lookUp, numberedPairs, readContent } from '../storage/bolt/support.js';
@@ -27,8 +27,8 @@ const INTERNAL = 13;
 /** The transport's end of one call: takes messages until it is full, and remembers them. */
 class RecordedCall extends EventEmitter implements StreamCall {
   readonly messages: SnapshotResponse[] = [];
-  /** Messages taken before a write answers that there is no more room. */
-  room = Number.POSITIVE_INFINITY;
+  /** Messages taken before a write answers that there is no more space. */
+  capacity = Number.POSITIVE_INFINITY;
   error: RpcError | null | undefined;
   readonly receiver: StreamReceiver;
 
@@ -41,11 +41,11 @@ class RecordedCall extends EventEmitter implements StreamCall {
 
   write(message: Buffer): boolean {
     assert.equal(this.error, undefined, 'written after the end');
-    assert.ok(this.room > 0, 'written without room');
+    assert.ok(this.capacity > 0, 'written without space');
     this.messages.push(SnapshotResponse.decode(message));
-    this.room--;
-    if (this.room === 0) setImmediate(() => this.emit('full'));
-    return this.room > 0;
+    this.capacity--;
+    if (this.capacity === 0) setImmediate(() => this.emit('full'));
+    return this.capacity > 0;
   }
 
   setPaused(): void {}
@@ -64,9 +64,9 @@ class RecordedCall extends EventEmitter implements StreamCall {
     await ended;
   }
 
-  /** Makes room for more messages. */
-  drain(room: number): void {
-    this.room = room;
+  /** Makes space for more messages. */
+  drain(capacity: number): void {
+    this.capacity = capacity;
     this.receiver.drained();
   }
 
@@ -134,7 +134,7 @@ describe('Maintenance.Snapshot', () => {
 
   it('waits for a client that reads slowly', async (test) => {
     const call = new RecordedCall(await openBackend(test, numberedPairs(3000, 500)));
-    call.room = 1;
+    call.capacity = 1;
     const ended = call.ask();
     for (const taken of [1, 2, 3, 4, 5]) {
       await once(call, 'full');
@@ -151,7 +151,7 @@ describe('Maintenance.Snapshot', () => {
     const pairs = numberedPairs(2000, 300);
     const backend = await openBackend(test, pairs.slice(0, 1000));
     const call = new RecordedCall(backend);
-    call.room = 1;
+    call.capacity = 1;
     const ended = call.ask();
     for (const [key, value] of pairs.slice(1000)) backend.put('key', key, value);
     backend.closeEntry(8, 3);
@@ -170,14 +170,14 @@ describe('Maintenance.Snapshot', () => {
 
   it('stops when the client goes away, and lets go of the state', async (test) => {
     const backend = await openBackend(test, numberedPairs(3000, 500));
-    for (const room of [1, 2, 9]) {
+    for (const capacity of [1, 2, 9]) {
       const call = new RecordedCall(backend);
-      call.room = room;
+      call.capacity = capacity;
       call.receiver.message(SnapshotRequest.encode({}));
       await once(call, 'full');
       call.receiver.closed();
       await turns();
-      assert.equal(call.messages.length, room);
+      assert.equal(call.messages.length, capacity);
       assert.equal(call.error, undefined);
     }
     const early = new RecordedCall(backend);
@@ -193,7 +193,7 @@ describe('Maintenance.Snapshot', () => {
     const method = methodOf(backend, clock);
     const calls = Array.from({ length: 21 }, () => new RecordedCall(backend, method));
     for (const call of calls) {
-      call.room = 1;
+      call.capacity = 1;
       call.receiver.message(SnapshotRequest.encode({}));
     }
     const [, second, , , fifth, sixth] = calls;
@@ -216,19 +216,19 @@ describe('Maintenance.Snapshot', () => {
     for (const call of calls) call.receiver.closed();
   });
 
-  it('waits for a client that has stopped reading only while the disk has room', async (test) => {
+  it('waits for a client that has stopped reading only while the disk has space', async (test) => {
     const backend = await openBackend(test, numberedPairs(3000, 500));
     const clock = new ManualClock();
-    const room = { freeBytes: 1e9, sizeBytes: 1e10 };
-    backend.space.roomFor = async (work) => roomFor(work, room);
+    const capacity = { freeBytes: 1e9, sizeBytes: 1e10 };
+    backend.space.freeSpaceFor = async (work) => freeSpaceFor(work, capacity);
     const call = new RecordedCall(backend, methodOf(backend, clock));
-    call.room = 1;
+    call.capacity = 1;
     call.receiver.message(SnapshotRequest.encode({}));
     await once(call, 'full');
     clock.advance(600_000);
     await turns();
     assert.equal(backend.openViewCount, 1);
-    room.freeBytes = 100e6;
+    capacity.freeBytes = 100e6;
     clock.advance(1000);
     await until(() => backend.openViewCount === 0);
     assert.deepEqual(endedOf([call]), [0]);
@@ -249,7 +249,7 @@ describe('Maintenance.Snapshot', () => {
     const areKept = (): boolean[] =>
       [0, 399].map((index) => backend.isKept(pairs[index]?.[0] ?? assert.fail()));
     const call = new RecordedCall(backend);
-    call.room = 1;
+    call.capacity = 1;
     const ended = call.ask();
     await once(call, 'full');
     const firstCount = linkCount();
@@ -302,7 +302,7 @@ describe('Maintenance.Snapshot', () => {
   it('ends with an error if the store is closed meanwhile', async (test) => {
     const backend = await openBackend(test, numberedPairs(3000, 500));
     const call = new RecordedCall(backend);
-    call.room = 1;
+    call.capacity = 1;
     const ended = call.ask();
     await once(call, 'full');
     await backend.close();

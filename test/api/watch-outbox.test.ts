@@ -24,7 +24,7 @@ const microtasks = (): Promise<void> => new Promise((resolve) => setImmediate(re
 /** A stream that keeps what it is given, whole. */
 function createStream(turn = new EventBatcher(systemClock)) {
   const written: Buffer[] = [];
-  const client = { hasRoom: true, isBroken: false };
+  const client = { hasCapacity: true, isBroken: false };
   const ended: bigint[] = [];
   const write = (message: Message): boolean => {
     if (client.isBroken) {
@@ -32,7 +32,7 @@ function createStream(turn = new EventBatcher(systemClock)) {
       throw new Error('no memory');
     }
     written.push(bytesOf(message));
-    return client.hasRoom;
+    return client.hasCapacity;
   };
   const outbox = new WatchOutbox(
     { fragmentLimitBytes: FRAGMENT_LIMIT_BYTES },
@@ -96,13 +96,13 @@ describe('The events of a stream', () => {
 
   it('stop when the client does not read, and go on when it has', async () => {
     const { outbox, client, add, lines } = createStream();
-    client.hasRoom = false;
+    client.hasCapacity = false;
     assert.ok(add(1n, 5, eventOf('a')), 'nothing was written so far');
     await microtasks();
     assert.ok(!add(1n, 6, eventOf('b')), 'taken, but the last one');
     await microtasks();
     assert.deepEqual(lines(), ['1 at 5: a', '1 at 6: b']);
-    client.hasRoom = true;
+    client.hasCapacity = true;
     outbox.drained();
     assert.ok(add(1n, 7, eventOf('c')));
   });
@@ -112,8 +112,8 @@ describe('The events of a stream', () => {
     const large = eventOf('a', 100_000);
     assert.ok(add(1n, 5, large));
     assert.ok(add(2n, 5, large));
-    client.hasRoom = false;
-    assert.ok(!add(1n, 6, large), 'what came before is written, and shows that there is no room');
+    client.hasCapacity = false;
+    assert.ok(!add(1n, 6, large), 'what came before is written, and shows that there is no space');
     assert.deepEqual(lines(), ['1 at 5: a', '2 at 5: a']);
     assert.ok(!add(3n, 6, eventOf('b', 400_000)));
     assert.deepEqual(lines(), ['1 at 6: a', '3 at 6: b']);

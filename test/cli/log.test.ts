@@ -38,7 +38,7 @@ test('the output /dev/null takes lines on every platform', async () => {
   await output.close();
 });
 
-test('levels below the chosen one are left out, children name their room', async (t) => {
+test('levels below the chosen one are left out, children name their module', async (t) => {
   const text = await logged(t, { level: 'warn' }, (logger) => {
     logger.info('quiet');
     logger.warn('loud');

@@ -51,7 +51,7 @@ function governed(availableBytes = 8192 * MIB) {
 }
 
 for (const load of [{ allocatedMib: 100 }, { idleShare: 0.01 }]) {
-  test(`heavy load gets room, and a moderate one gives it back: ${JSON.stringify(load)}`, () => {
+  test(`heavy load gets space, and a moderate one gives it back: ${JSON.stringify(load)}`, () => {
     const { heap, run } = governed();
     assert.deepEqual(run(200, load), []);
     assert.deepEqual([heap.mayYoungGrow, heap.hasLargePools], [true, true]);

@@ -386,7 +386,7 @@ for (const { name, start } of sampled(SETUPS, 3)) {
   });
 }
 
-test('making room leaves the data alone, which goes on in another machine', async (context) => {
+test('making space leaves the data alone, which goes on in another machine', async (context) => {
   const { root, shell } = await createMachine(context);
   shell.save({ name: 'etc/default/etcd', text: SETTINGS });
   await type(shell, 'systemctl start etcd');

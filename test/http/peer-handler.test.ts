@@ -50,7 +50,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       return { hash: 1910070934, compactRevision: -1, hashRevision, currentRevision: 2 };
     },
     facts: () => FACTS,
-    room: () => ({
+    freeSpace: () => ({
       state: 'tight',
       appliedIndex: 7,
       snapshotBytes: 0,

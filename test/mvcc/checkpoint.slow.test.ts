@@ -389,7 +389,7 @@ test('compactions go on if no checkpoint can be written, and do not try one each
   await next.stop();
 });
 
-test('a checkpoint leaves the last 56 MiB of the disk, and a stale one gives its room back', async (t) => {
+test('a checkpoint leaves the last 56 MiB of the disk, and a stale one gives its space back', async (t) => {
   const { path, model } = await checkpointedStore(t);
   const disk = { ...nodeDisk, freeBytes: async () => 56 << 20 };
   const run = await start(path, model, 20_000, disk);

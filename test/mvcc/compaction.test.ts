@@ -327,7 +327,7 @@ test('a compaction that was requested before another one failed does not wait ei
   assert.deepEqual(await Promise.all(outcomes), ['failed', 'finished']);
 });
 
-/** A store that is full, and into which the next entry is written as soon as there is room. */
+/** A store that is full, and into which the next entry is written as soon as there is space. */
 class FullStore extends MemoryStore {
   private isFull = false;
   private isEntryOpen = false;
@@ -341,7 +341,7 @@ class FullStore extends MemoryStore {
   }
 
   override whenNotFull(): Promise<void> {
-    const room = new Promise<void>((resolve) => {
+    const capacity = new Promise<void>((resolve) => {
       setImmediate(() => {
         this.isFull = false;
         this.isEntryOpen = false;
@@ -351,12 +351,12 @@ class FullStore extends MemoryStore {
     // Whoever applies entries has waited too, but began to wait later.
     if (this.isFull) {
       queueMicrotask(() => {
-        void room.then(() => {
+        void capacity.then(() => {
           this.isEntryOpen = true;
         });
       });
     }
-    return room;
+    return capacity;
   }
 
   override closeGroup(): void {
@@ -365,7 +365,7 @@ class FullStore extends MemoryStore {
   }
 }
 
-test('a compaction does not write into an entry that begins as soon as the store has room', async () => {
+test('a compaction does not write into an entry that begins as soon as the store has space', async () => {
   const records = new FullStore();
   const store = await openStore(records);
   for (const value of ['1', '2', '3']) put(store, 'a', value);

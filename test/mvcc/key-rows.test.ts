@@ -98,7 +98,7 @@ test('the bytes of removed keys are given back', () => {
   assert.ok(rows.chunkOf(0).keys.bufferOf(0).length <= 8000);
 });
 
-test('the room of dropped versions is given back, also if each key keeps one', () => {
+test('the space of dropped versions is given back, also if each key keeps one', () => {
   const histories = new Histories(100);
   for (let row = 0; row < 100; row++) {
     for (let main = 1; main <= 200; main++) histories.push(row, main, 0);

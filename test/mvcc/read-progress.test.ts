@@ -98,7 +98,7 @@ test('progress does not overtake an event that is committed, or is sent over sev
 test('no progress piles up for a client that does not read', async (t) => {
   const { store, watch } = await start(t);
   const { sink, stream, read } = watch();
-  sink.room = 1;
+  sink.capacity = 1;
   put(store, 'a/1', 'x');
   put(store, 'b', '');
   assert.deepEqual(read(), ['0 at 2: PUT a/1=x@2']);

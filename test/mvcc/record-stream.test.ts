@@ -248,7 +248,7 @@ test('writes and lists that do not fit earn no cache, and push no hot record out
   assert.deepEqual([disk.reads, store.cacheSizeBytes], [200, cacheSizeBytes]);
 });
 
-test('a repeated list earns its room, and loses it when nobody reads', async (t) => {
+test('a repeated list earns its space, and loses it when nobody reads', async (t) => {
   const { disk, store, clock } = await setUp(t);
   for (let times = 0; times < 2; times++) await readRange(store, firstKeys(900));
   disk.fetched = 0;

@@ -6,7 +6,7 @@ import { describeEvent } from './support.js';
 export class Recorder implements WatchSink {
   readonly lines: string[] = [];
   /** Event responses it takes before it says that it is full. */
-  room = Number.POSITIVE_INFINITY;
+  capacity = Number.POSITIVE_INFINITY;
 
   events(watchId: bigint, revision: number, events: readonly Buffer[], sizeBytes: number): boolean {
     assert.equal(
@@ -14,7 +14,7 @@ export class Recorder implements WatchSink {
       events.reduce((sum, event) => sum + event.length, 0),
     );
     this.lines.push(`${watchId} at ${revision}: ${events.map(describeEvent).join(', ')}`);
-    return --this.room > 0;
+    return --this.capacity > 0;
   }
 
   progress(watchId: bigint, revision: number): void {

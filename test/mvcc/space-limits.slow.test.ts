@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { NoRoomError } from '../../src/storage/backend/defragment.js';
+import { NoSpaceError } from '../../src/storage/backend/defragment.js';
 import { Backend, type BackendOptions } from '../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
 import { usedBytesOf, Volume } from '../storage/backend/volume.js';
@@ -91,7 +91,7 @@ test('they are also freed when the volume fills without a compaction', async (co
   await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
 });
 
-test('merging tiny tables makes no room, so the dead records are freed too', async (context) => {
+test('merging tiny tables makes no space, so the dead records are freed too', async (context) => {
   const { volume, backend, directory, write, compact } = await createSubject(context);
   await write(upTo(200));
   await write(upTo(40));
@@ -110,12 +110,12 @@ test('a volume that is nearly full recovers through the regions that are mostly 
   await until(() => usedBytesOf(directory) < backend.liveBytes + (2 << 20));
 });
 
-test('a region without room holds up no other, and is tried again', async (context) => {
+test('a region without free space holds up no other, and is tried again', async (context) => {
   const { backend, store, write, compact } = await createSubject(context);
   await write(upTo(200));
   await write(upTo(200));
   const rewrite = context.mock.method(backend.space, 'rewrite');
-  rewrite.mock.mockImplementationOnce(() => Promise.reject(new NoRoomError(1)));
+  rewrite.mock.mockImplementationOnce(() => Promise.reject(new NoSpaceError(1)));
   await compact();
   await until(() => store.upkeepCounts.reclaimedBytes > 16e6);
   const [refused, next, ...later] = rewrite.mock.calls.map(({ arguments: [{ gte }] }) => gte);
@@ -148,7 +148,7 @@ test('tables that are newer than the snapshot are rewritten beside it', async (c
   await frozen.close();
 });
 
-test('a defragmentation goes on beside a reader while there is room, and otherwise waits for it', async (context) => {
+test('a defragmentation goes on beside a reader while there is space, and otherwise waits for it', async (context) => {
   const { volume, backend, write } = await createSubject(context);
   await write(upTo(100));
   const frozen = await backend.freeze();
@@ -189,9 +189,9 @@ test('a file system that always reports no free bytes is purged, and a full one 
   await backend.defragment();
   // As on a full ext4, where root can still write.
   reservedBytes = 17 << 20;
-  await assert.rejects(backend.defragment(), NoRoomError);
+  await assert.rejects(backend.defragment(), NoSpaceError);
   reservedBytes = 80 << 20;
   await backend.defragment();
   isFull = true;
-  await assert.rejects(backend.defragment(), NoRoomError);
+  await assert.rejects(backend.defragment(), NoSpaceError);
 });

@@ -18,10 +18,10 @@ class Reader implements WatchSink {
   /** The most that it was sent between two reads. */
   peakBytes = 0;
   #unreadBytes = 0;
-  readonly #roomBytes: number;
+  readonly #capacityBytes: number;
 
-  constructor(store: MvccStore, requests: readonly WatchRequest[], roomBytes = 0) {
-    this.#roomBytes = roomBytes;
+  constructor(store: MvccStore, requests: readonly WatchRequest[], capacityBytes = 0) {
+    this.#capacityBytes = capacityBytes;
     this.stream = store.openWatchStream(this);
     for (const request of requests) this.stream.create(request);
   }
@@ -36,7 +36,7 @@ class Reader implements WatchSink {
     this.revision = Event.decode(events.at(-1) as Buffer).kv?.modRevision ?? 0;
     this.#unreadBytes += sizeBytes;
     this.peakBytes = Math.max(this.peakBytes, this.#unreadBytes);
-    return this.#unreadBytes < this.#roomBytes;
+    return this.#unreadBytes < this.#capacityBytes;
   }
 
   progress(): void {

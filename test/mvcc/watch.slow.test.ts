@@ -253,14 +253,14 @@ test('a full stream is left alone until it resumes, then it gets what it missed'
   stream.create(watchRequest('a'));
   stream.create(watchRequest('b'));
   store.openWatchStream(quick).create(watchRequest('\0', { end: '\0' }));
-  slow.room = 1;
+  slow.capacity = 1;
   for (const value of ['1', '2', '3']) put(store, 'a', value);
   await turns(3);
   assert.deepEqual(slow.take(), ['0 at 2: PUT a=1@2']);
   assert.equal(quick.take().length, 3);
   stream.requestProgress();
   assert.deepEqual(slow.take(), []);
-  slow.room = 100;
+  slow.capacity = 100;
   stream.resume();
   await until(() => slow.lines.length > 0);
   assert.deepEqual(slow.take(), ['0 at 4: PUT a=2@3, PUT a=3@4', '-1 at 4']);
@@ -496,14 +496,14 @@ test('a stream that resumes while the last watcher of the past ends gets what it
   const slow = new Recorder();
   const stream = store.openWatchStream(slow);
   stream.create(watchRequest('a'));
-  slow.room = 1;
+  slow.capacity = 1;
   for (const value of ['1', '2', '3']) put(store, 'a', value);
   await turns(3);
   await store.compact(2);
   slow.take();
-  slow.room = 100;
+  slow.capacity = 100;
   const other = new Recorder();
-  // As when this answer makes the connection write, and there is room for both streams again.
+  // As when this answer makes the connection write, and there is space for both streams again.
   other.compacted = () => queueMicrotask(() => stream.resume());
   store.openWatchStream(other).create(watchRequest('a', { startRevision: 1 }));
   await turns(10);
@@ -515,7 +515,7 @@ test('a store that has failed tells nobody of progress who has not been told of 
   const options = { watchProgressNotifyIntervalMs: 1000 };
   const store = await openStore(new MemoryStore(), options, { clock });
   const [slow, late] = [new Recorder(), new Recorder()];
-  slow.room = 1;
+  slow.capacity = 1;
   const slowStream = store.openWatchStream(slow);
   slowStream.create(watchRequest('a', { progressNotify: true }));
   for (const value of ['1', '2', '3']) put(store, 'a', value);

@@ -194,7 +194,7 @@ describe('messages', DEFAULTS, () => {
     assert.ok(large.equals(b.received[0]?.entries[0]?.data ?? Buffer.alloc(0)));
   });
 
-  test('that find no room are dropped and reported', async (t) => {
+  test('that find no space are dropped and reported', async (t) => {
     const { a, toA } = await pair(t, { streamQueueLength: 10 });
     toA.hold('toClient');
     const large = Buffer.alloc(1024 * 1024);

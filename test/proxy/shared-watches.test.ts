@@ -92,7 +92,7 @@ function start() {
         send({ createRequest: { key: Buffer.from(key), ...more } }),
       cancel: (watchId: bigint) => send({ cancelRequest: { watchId } }),
       requestProgress: () => send({ progressRequest: {} }),
-      /** Makes room for one response. */
+      /** Makes space for one response. */
       readOne: () => receiver.drained(),
       readOn: () => {
         client.isReading = true;

@@ -252,7 +252,7 @@ test('appends run ahead of acks up to the window, by count and by bytes', () => 
     assert.equal(sent, 3);
     assert.equal(node.raw.status().progress.get(2n)?.isPaused, true);
     const more = node.ack(2n, 2).filter(({ to, entries }) => to === 2n && entries.length > 0);
-    assert.ok(more.length >= 1, 'an ack makes room');
+    assert.ok(more.length >= 1, 'an ack makes space');
   }
 });
 
@@ -398,7 +398,7 @@ test('proposals: forwarded to the leader, or dropped with a reason', () => {
   assert.equal(
     reasonOf(() => leader.raw.propose([bytes('y')])),
     'none',
-    'applied makes room',
+    'applied makes space',
   );
   assert.equal(
     reasonOf(() => leader.raw.propose([])),

@@ -32,7 +32,7 @@ import * as incoming from '../../src/server/snapshots/incoming-snapshots.js';
 import * as logHolds from '../../src/server/snapshots/log-holds.js';
 import * as outgoing from '../../src/server/snapshots/outgoing-snapshots.js';
 import * as donor from '../../src/server/snapshots/state-donor.js';
-import * as peerRooms from '../../src/server/space/peer-rooms.js';
+import * as peerSpace from '../../src/server/space/peer-space.js';
 import * as quota from '../../src/server/state/quota.js';
 import * as database from '../../src/storage/backend/database.js';
 import * as defragment from '../../src/storage/backend/defragment.js';
@@ -172,7 +172,7 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL for a lagging member',
-    `${Math.floor(truncator.MAX_CATCHUP_BYTES.value / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerRooms.WAL_PATIENCE_MS.value)}`,
+    `${Math.floor(truncator.MAX_CATCHUP_BYTES.value / wal.SEGMENT_SIZE_BYTES)} files; the member then gets a snapshot. For one that is short of space: what the budget allows, until it makes no progress for ${time(peerSpace.WAL_PATIENCE_MS.value)}`,
     '`LogTruncator`',
     'headroom',
   ],

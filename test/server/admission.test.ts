@@ -31,7 +31,7 @@ function createAdmission() {
     metrics,
     alarms: { isRaised: () => false },
     space: { explanation: undefined },
-    room: {
+    freeSpace: {
       decision: FIRST_DECISION,
       sizeOf,
       costOf: (entries) => ({

@@ -110,9 +110,9 @@ trap(
 );
 
 trap(
-  'it stays for reads, until that member has room',
+  'it stays for reads, until that member has free space',
   {
-    'room does not count': reportsSay({ room: 2, intake: Intake.NONE }),
+    'free space does not count': reportsSay({ freeSpace: 2, intake: Intake.NONE }),
     'it waits for a commit': WAITS_FOR_COMMIT,
   },
   async () => {

@@ -1067,7 +1067,7 @@ describe('Lease requests between members', () => {
       {
         raft: () => false,
         linkTested: () => true,
-        room: () => assert.fail(),
+        freeSpace: () => assert.fail(),
         donor: { offer: () => assert.fail(), piece: () => assert.fail() },
         standing: () => assert.fail(),
         checkState: () => assert.fail(),

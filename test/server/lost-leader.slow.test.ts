@@ -156,7 +156,7 @@ trap(
 );
 
 trap(
-  'writes that wait for room at the leader are applied once under the next',
+  'writes that wait for free space at the leader are applied once under the next',
   {
     'it carries them into the next term': IGNORES_STAMPS,
   },
@@ -218,7 +218,7 @@ trap(
   },
 );
 
-test('a write that waits for room at its member is dropped when its client gives up', async () => {
+test('a write that waits for free space at its member is dropped when its client gives up', async () => {
   const cluster = await SimCluster.serving({ names: ['a'] });
   const client = new SimClient(cluster.a, cluster.scheduler);
   const key = Buffer.from('abandoned');

@@ -12,14 +12,14 @@ import {
   WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { AlarmType } from '../../src/server/index.js';
-import { roomFor } from '../../src/storage/space-budget.js';
+import { freeSpaceFor } from '../../src/storage/space-budget.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
 import { isFull } from '../support/size.js';
 
 const MIB = 2 ** 20;
-const ROOMY_BYTES = 1e12;
+const AMPLE_BYTES = 1e12;
 /** A report of 0 is checked with a write, which a simulated disk would take. */
 const LAST_BYTES = 1;
 /** Two do not fit into one append. */
@@ -117,7 +117,7 @@ async function start(options: SimClusterOptions = {}) {
       }
     },
     /**
-     * Until `isOver`, this member frees the room for one large put a second, and a client sends one every 400 ms.
+     * Until `isOver`, this member frees the space for one large put a second, and a client sends one every 400 ms.
      * If it `awaitsAnswers`, it has one under way at most.
      */
     async crawl(
@@ -130,7 +130,7 @@ async function start(options: SimClusterOptions = {}) {
       const puts = { sent: 0, answered: 0, longestMs: 0 };
       for (let ms = 0; ms < 16_000 && !isOver(); ms += 50) {
         const empty = { freeBytes: 0, sizeBytes: Infinity };
-        const reserveBytes = -roomFor('catchUp', empty, server.backend.knownSizeBytes);
+        const reserveBytes = -freeSpaceFor('catchUp', empty, server.backend.knownSizeBytes);
         const freedBytes = ms % 1000 === 950 ? 3 * LARGE_PUT.value.length : 0;
         disk.freeBytes = reserveBytes + freedBytes;
         if (ms % 400 === 0 && !(awaitsAnswers && puts.sent > puts.answered)) {
@@ -196,7 +196,7 @@ for (const role of ['leader', 'follower'] as const) {
       /out of service: its disk is full/,
     );
 
-    full.disk.freeBytes = ROOMY_BYTES;
+    full.disk.freeBytes = AMPLE_BYTES;
     const { revision } = load;
     await cluster.until(() => serves(full));
     assert.ok((full.server?.store.revision ?? 0) >= revision);
@@ -229,7 +229,7 @@ for (const role of ['leader', 'follower'] as const) {
     assert.equal(other.server?.witness?.status.state, 'alone');
     assert.equal(cluster.log.filter((line) => line.includes('going on alone')).length, 1);
     await subject.assertNoWatchIsSilent();
-    full.disk.freeBytes = ROOMY_BYTES;
+    full.disk.freeBytes = AMPLE_BYTES;
     await cluster.until(() => serves(full) && other.server?.witness?.status.state === 'ready');
     assert.deepEqual(load.failures, []);
   });
@@ -252,45 +252,45 @@ test('a member that restarts with a full disk is out of service, and returns', a
   await cluster.until(() => isOut(follower));
   const { findings } = reportOf(follower);
   assert.deepEqual([findings.has('out_of_service'), findings.has('starting')], [true, false]);
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   await cluster.until(() => serves(follower));
   await cluster.put('after', follower);
 });
 
-test('a member whose write fails on a full disk waits for room, and starts again by itself', async () => {
+test('a member whose write fails on a full disk waits for free space, and starts again by itself', async () => {
   const { cluster, follower, load } = await start();
   follower.disk.freeBytes = LAST_BYTES;
   follower.disk.nextError = 'ENOSPC';
   await cluster.until(() => follower.server === undefined);
   await cluster.run(8000);
   assert.deepEqual([follower.isAlive, follower.server], [true, undefined]);
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   const { revision } = load;
   await cluster.until(() => serves(follower));
   assert.ok((follower.server?.store.revision ?? 0) >= revision);
 });
 
-test('a member that had room for a moment does not return before it has caught up', async () => {
-  for (const roomMs of [60, 80, 110, 130, 160]) {
+test('a member that had free space for a moment does not return before it has caught up', async () => {
+  for (const freeMs of [60, 80, 110, 130, 160]) {
     const { cluster, follower, load, fillSlowly } = await start();
     await fillSlowly(follower);
     await cluster.until(() => isOut(follower));
-    follower.disk.freeBytes = ROOMY_BYTES;
-    await cluster.run(roomMs);
+    follower.disk.freeBytes = AMPLE_BYTES;
+    await cluster.run(freeMs);
     follower.disk.freeBytes = LAST_BYTES;
     await cluster.run(10_000);
     assert.ok(isOut(follower));
     const { revision } = load;
     follower.disk.slownessMs = 500;
-    follower.disk.freeBytes = ROOMY_BYTES;
+    follower.disk.freeBytes = AMPLE_BYTES;
     await cluster.until(() => serves(follower));
-    assert.ok((follower.server?.store.revision ?? 0) >= revision, `room for ${roomMs} ms`);
+    assert.ok((follower.server?.store.revision ?? 0) >= revision, `free space for ${freeMs} ms`);
   }
 });
 
 for (const [title, names, freeBytes, code] of [
   ['is alone', ['a'], LAST_BYTES, 'ENOSPC'],
-  ['has room, but no inodes', ['a', 'b', 'c'], ROOMY_BYTES, 'ENOSPC'],
+  ['has free space, but no inodes', ['a', 'b', 'c'], AMPLE_BYTES, 'ENOSPC'],
   ['has a broken disk', ['a', 'b', 'c'], LAST_BYTES, 'EIO'],
 ] as const) {
   test(`a member whose write fails ends if it ${title}`, async () => {
@@ -302,7 +302,7 @@ for (const [title, names, freeBytes, code] of [
   });
 }
 
-test('a member that needs a snapshot gets it soon after it has room, however long it has had none', async () => {
+test('a member that needs a snapshot gets it soon after it has free space, however long it has had none', async () => {
   const { cluster, follower, load } = await start({
     server: { snapshotCount: 10, snapshotCatchupEntries: 1 },
   });
@@ -313,7 +313,7 @@ test('a member that needs a snapshot gets it soon after it has room, however lon
   follower.start();
   await cluster.run(70_000);
   assert.ok(isOut(follower));
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   await cluster.run(3000);
   assert.ok(serves(follower));
 });
@@ -327,13 +327,13 @@ test('a full member that keeps up stays in service, and refuses no put', async (
   assert.ok(load.longestMs < 500, `a call took ${load.longestMs} ms`);
 });
 
-test('a slow disk and a short lack of room send no client away', async () => {
+test('a slow disk and a short lack of space send no client away', async () => {
   const { cluster, follower, third, watches } = await start();
   third.disk.slownessMs = 300;
   for (let round = 0; round < 5; round++) {
     follower.disk.freeBytes = LAST_BYTES;
     await cluster.run(1200);
-    follower.disk.freeBytes = ROOMY_BYTES;
+    follower.disk.freeBytes = AMPLE_BYTES;
     await cluster.run(3000);
   }
   assert.ok(watches.every(({ ends }) => ends === 0));
@@ -376,13 +376,13 @@ for (const crawls of [false, true]) {
     await (crawls ? crawl(follower, { isOver: hasEnded }) : cluster.until(hasEnded));
     assert.match(end.reason, /keeps disk space/);
     await cluster.run(800);
-    follower.disk.freeBytes = ROOMY_BYTES;
+    follower.disk.freeBytes = AMPLE_BYTES;
     await cluster.run(8000);
     assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
   });
 }
 
-test('a snapshot goes on beside a member that waits for room now and then, but keeps up', async () => {
+test('a snapshot goes on beside a member that waits for free space now and then, but keeps up', async () => {
   const { cluster, follower, load, watches, holdSnapshot } = await start();
   const end = await holdSnapshot(follower);
   for (let round = 0; round < 10; round++) {
@@ -402,7 +402,7 @@ test('puts wait for a member that frees space, and it stays in service', async (
   assert.deepEqual([load.failures, watches.filter(({ ends }) => ends > 0)], [[], []]);
 });
 
-test('a leader with room does not hand over because puts wait for a follower', async () => {
+test('a leader with free space does not hand over because puts wait for a follower', async () => {
   const { cluster, leader, follower, crawl } = await start({ names: ['a', 'b', 'c', 'd', 'e'] });
   leader.disk.freeBytes = 200 * MIB;
   const endMs = cluster.scheduler.nowMs + 4000;
@@ -453,7 +453,7 @@ for (const putsWait of [false, true]) {
     assert.deepEqual(load.failures, []);
     assert.ok(isOut(follower));
     await assertNoWatchIsSilent();
-    follower.disk.freeBytes = ROOMY_BYTES;
+    follower.disk.freeBytes = AMPLE_BYTES;
     await cluster.until(() => serves(follower));
   });
 }
@@ -494,7 +494,7 @@ test('with one member out of service and one stopped, puts are refused until tha
   await cluster.put('taken', leader);
 });
 
-test('if the leader has no room for the alarm, all members refuse puts and say so', async () => {
+test('if the leader has no free space for the alarm, all members refuse puts and say so', async () => {
   const { cluster, leader, follower, load, hasAlarm } = await start();
   load.isOn = false;
   await cluster.run(500);
@@ -506,12 +506,12 @@ test('if the leader has no room for the alarm, all members refuse puts and say s
   for (const machine of cluster.machines)
     await assert.rejects(cluster.put('no', machine), NO_SPACE);
   assert.ok(!hasAlarm());
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   await cluster.until(() => cluster.machines.every(({ server }) => !server?.refusesPuts));
   await cluster.put('taken', follower);
 });
 
-test('the alarm ends when a quorum has room, although the member that raised it is down', async () => {
+test('the alarm ends when a quorum has free space, although the member that raised it is down', async () => {
   const { cluster, leader, follower, load, hasAlarm } = await start();
   load.isOn = false;
   follower.disk.freeBytes = 17 * MIB;
@@ -521,7 +521,7 @@ test('the alarm ends when a quorum has room, although the member that raised it 
   await cluster.run(3000);
   assert.equal(leader.server?.alarms.list(AlarmType.noSpace)[0]?.memberId, leader.server?.memberId);
   leader.kill();
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   await cluster.run(10_000);
   await cluster.put('taken', follower);
 });
@@ -553,7 +553,7 @@ test('a member with a priority does not take the leadership while its disk is fu
   const { term } = leader.server ?? assert.fail();
   await cluster.run(12_000);
   assert.equal(leader.server?.term, term);
-  follower.disk.freeBytes = ROOMY_BYTES;
+  follower.disk.freeBytes = AMPLE_BYTES;
   await cluster.until(() => follower.server?.isLeader === true);
 });
 
@@ -587,7 +587,7 @@ test('a store that is nearly empty takes puts with 30 MiB free, also after the a
   await cluster.put('after');
 });
 
-test('a leader hands over a deletion that only the others have room for', async () => {
+test('a leader hands over a deletion that only the others have free space for', async () => {
   const { cluster, leader, load, clientOf } = await start();
   load.isOn = false;
   for (let key = 0; key < 100; key++) await cluster.put(`${key}`.padEnd(1000));
@@ -603,7 +603,7 @@ test('a leader hands over a deletion that only the others have room for', async 
 
 for (let seed = 1; seed <= (isFull ? 12 : 2); seed++) {
   const names = seed % 2 === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'];
-  test(`disks of ${names.length} members fill and get room at random, seed ${seed}`, async () => {
+  test(`disks of ${names.length} members fill and get free space at random, seed ${seed}`, async () => {
     // `SimCluster` checks who is in service after each event.
     const { cluster, load, hasAlarm, assertNoWatchIsSilent } = await start({ names, seed });
     const { dice, machines } = cluster;
@@ -614,15 +614,15 @@ for (let seed = 1; seed <= (isFull ? 12 : 2); seed++) {
         13 * MIB,
         17 * MIB,
         21 * MIB,
-        ROOMY_BYTES,
-        ROOMY_BYTES,
+        AMPLE_BYTES,
+        AMPLE_BYTES,
       ]);
       if (dice.chance(20)) machine.kill();
       machine.start();
       await cluster.run(dice.between(500, 7000));
     }
     assert.ok(cluster.log.some((line) => line.includes('out of service')));
-    for (const { disk } of machines) disk.freeBytes = ROOMY_BYTES;
+    for (const { disk } of machines) disk.freeBytes = AMPLE_BYTES;
     await cluster.until(() => machines.every(serves) && !hasAlarm());
     await cluster.run(8000);
     load.failures = [];

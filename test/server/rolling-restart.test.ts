@@ -20,7 +20,7 @@ function problemOf(states: string, size = states.length): Promise<string | undef
       if (stateAt(url) === '-') throw new Error('connection refused');
       return { clusterId: 1n, members };
     },
-    room: async ([url]) => ({
+    freeSpace: async ([url]) => ({
       state: 'full',
       appliedIndex: 1,
       snapshotBytes: 0,

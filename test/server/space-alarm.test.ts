@@ -70,7 +70,7 @@ describe('The NOSPACE alarm', () => {
     indexMemory.memoryBytes = QUOTA_BYTES;
     await deleteDownTo(0.1);
     assert.deepEqual(
-      [state.isRaised, quota.hasRoomFor(1), quota.hasRoomFor(0)],
+      [state.isRaised, quota.hasSpaceFor(1), quota.hasSpaceFor(0)],
       [true, false, true],
     );
     assert.equal(quota.refusal().message, 'etcdserver: mvcc: database space exceeded');
@@ -123,7 +123,7 @@ describe('The NOSPACE alarm', () => {
     assert.equal(state.isRaised, true);
   });
 
-  it('ends if its member has been down for minutes, and this one has room', async () => {
+  it('ends if its member has been down for minutes, and this one has free space', async () => {
     const { state, clock, deleteDownTo } = createFullMember(2n);
     await deleteDownTo(0.5);
     state.isReachable = false;

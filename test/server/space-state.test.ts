@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as rules from '../../src/server/space/space-state.js';
-import { roomFor } from '../../src/storage/space-budget.js';
+import { freeSpaceFor } from '../../src/storage/space-budget.js';
 import fc from '../support/fast-check.js';
 
 const MIB = 2 ** 20;
@@ -13,7 +13,7 @@ const other = (id: bigint, state?: 'ample' | 'tight' | 'full', snapshotBytes = 4
 
 function measured({ freeMib, ...facts }: Facts): rules.Measurements {
   return {
-    roomFor: (work) => roomFor(work, { freeBytes: freeMib * MIB, sizeBytes: Infinity }),
+    freeSpaceFor: (work) => freeSpaceFor(work, { freeBytes: freeMib * MIB, sizeBytes: Infinity }),
     isAmple: freeMib >= 256,
     promisedBytes: 0,
     wantedBytes: 0,
@@ -39,7 +39,7 @@ function after(durationMs: number, facts: Facts, from: rules.SpaceCondition = ru
   return condition;
 }
 
-test('a member is full when freeing has not helped for a while, and until optional work has room', () => {
+test('a member is full when freeing has not helped for a while, and until optional work has free space', () => {
   assert.equal(after(60_000, { freeMib: 40, isFreeing: true }).state, 'tight');
   assert.equal(after(FULL_AFTER_MS - CHECK_MS, { freeMib: 40 }).state, 'tight');
   const full = after(FULL_AFTER_MS, { freeMib: 40 });
@@ -48,7 +48,7 @@ test('a member is full when freeing has not helped for a while, and until option
   assert.equal(after(CHECK_MS, { freeMib: 57 }, full).state, 'tight');
 });
 
-test('it cannot follow when it refuses a committed entry, and may return when puts have room', () => {
+test('it cannot follow when it refuses a committed entry, and may return when puts have free space', () => {
   const refusing = { freeMib: 20, refusedIndex: 7 };
   assert.equal(after(FULL_AFTER_MS - CHECK_MS, refusing).fitness, 'unwell');
   const leaving = after(FULL_AFTER_MS, refusing);
@@ -93,7 +93,7 @@ test('a member that is behind for another reason gets its patience back', () => 
   assert.equal(after(CHECK_MS, { ...behind, freeMib: 300 }, refusing).refusedMs, 0);
 });
 
-test('it asks puts to wait only while it refuses them for lack of room that it can free', () => {
+test('it asks puts to wait only while it refuses them for lack of space that it can free', () => {
   const outpaced = { freeMib: 20, refusedIndex: 7, isOutpaced: true, isFreeing: true };
   const asking = after(CHECK_MS, outpaced);
   const asks = (facts: Partial<Facts>) =>
@@ -119,7 +119,7 @@ test('puts wait for another member by the clock, however few checks there are', 
   assert.deepEqual(bytes, [0, 0, Infinity, Infinity]);
 });
 
-test('a quorum lacks room only if a full member is missing from it', () => {
+test('a quorum lacks free space only if a full member is missing from it', () => {
   const lacks = (facts: Facts): boolean =>
     after(FULL_AFTER_MS, { role: 'leader', ...facts }).noQuorumMs > 0;
   assert.equal(lacks({ freeMib: 20 }), false);
@@ -176,6 +176,6 @@ test('whatever is measured, the invariants hold, and a member that is well ends 
 
 test('what puts must leave free grows with the store, from 24 to 48 MiB', () => {
   const leftMib = (storeMib: number): number =>
-    -roomFor('put', { freeBytes: 0, sizeBytes: Infinity }, storeMib * MIB) / MIB;
+    -freeSpaceFor('put', { freeBytes: 0, sizeBytes: Infinity }, storeMib * MIB) / MIB;
   assert.deepEqual([0, 8, 16, 32, 1000].map(leftMib), [24, 24, 32, 48, 48]);
 });

@@ -148,7 +148,7 @@ test('a full member that has fallen behind gets a snapshot when the store has be
   assert.deepEqual(await cluster.keysAt(first), ['after']);
 });
 
-test('a leader with room puts no more into its log than a quorum can take', async () => {
+test('a leader with free space puts no more into its log than a quorum can take', async () => {
   const { cluster, leader, first, second, shrink, write, hasAlarm, deleteAll, recover } =
     await start();
   await shrink(first, second);
@@ -158,7 +158,7 @@ test('a leader with room puts no more into its log than a quorum can take', asyn
   await recover();
 });
 
-test('during the alarm, puts at a follower with room stay out of the log', async () => {
+test('during the alarm, puts at a follower with free space stay out of the log', async () => {
   const { cluster, leader, first, second, shrink, write } = await start();
   await shrink(leader, first);
   await assert.rejects(write([second], 300), NO_SPACE);
@@ -169,7 +169,7 @@ test('during the alarm, puts at a follower with room stay out of the log', async
   assert.equal(second.server?.committedIndex, index);
 });
 
-test('a full follower keeps the room for a rewrite while a reader keeps its tables', async () => {
+test('a full follower keeps the space for a rewrite while a reader keeps its tables', async () => {
   const { cluster, leader, first, second, write } = await start();
   const view = await cluster.settle(first.server?.backend.view() ?? assert.fail());
   first.disk.freeBytes = 17 << 20;

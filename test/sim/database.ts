@@ -18,7 +18,7 @@ import type {
 import type { CheckProgress, RecordVisitor } from '../../src/storage/backend/leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from '../../src/storage/backend/scan.js';
 import { fileOf, type StoreFile } from '../../src/storage/backend/store-files.js';
-import { roomFor, type Work } from '../../src/storage/space-budget.js';
+import { freeSpaceFor, type Work } from '../../src/storage/space-budget.js';
 import type { SimDisk } from './disk.js';
 import { type Node, type SimDirectory, systemError } from './files.js';
 import type { Life } from './life.js';
@@ -240,8 +240,11 @@ class SimDatabase implements Database {
     visitRange(this.#records.view(), { gte, lt }, visit);
   }
 
-  async roomFor(work: Work): Promise<number> {
-    return roomFor(work, { freeBytes: this.#disk.freeBytesNow(), sizeBytes: this.#disk.sizeBytes });
+  async freeSpaceFor(work: Work): Promise<number> {
+    return freeSpaceFor(work, {
+      freeBytes: this.#disk.freeBytesNow(),
+      sizeBytes: this.#disk.sizeBytes,
+    });
   }
 
   async needsReopening(): Promise<boolean> {

@@ -382,7 +382,7 @@ const FAULTS = {
       endSoon(machine, simulation, dice);
     },
   },
-  'its disk is short of room': {
+  'its disk is short of space': {
     weight: 4,
     strike(machine, simulation, dice) {
       const others = dice.chance(50) ? simulation.machines.filter(() => dice.chance(70)) : [];

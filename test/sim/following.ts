@@ -119,10 +119,10 @@ export class FollowingCheck {
     }
     if (track.ranMs - track.heardRanMs >= track.electionTimeoutMs) track.muteRanMs = track.ranMs;
 
-    const hasRoom = disk.freeBytes > LEAVES_FREE_BYTES.besideReader && disk.sizeBytes === Infinity;
+    const hasSpace = disk.freeBytes > LEAVES_FREE_BYTES.besideReader && disk.sizeBytes === Infinity;
     // A process that stands still has not seen its disk recover.
     const isUnnoticed = track.isHeld && nowMs - track.sickDiskMs <= DISK_RECOVERY_MS;
-    if (!disk.isHealthy || !hasRoom || isUnnoticed) track.sickDiskMs = nowMs;
+    if (!disk.isHealthy || !hasSpace || isUnnoticed) track.sickDiskMs = nowMs;
   }
 
   #judge(track: Track, server: GuardedServer): string | undefined {

@@ -29,7 +29,7 @@ export const LOG_FAULTS = {
       disk.unhang();
     },
   },
-  'a follower has room for a snapshot, but not for the log': {
+  'a follower has free space for a snapshot, but not for the log': {
     weight: 2,
     async strike(_, simulation, dice) {
       const [leader, follower] = [leaderOf(simulation), followerOf(simulation)];

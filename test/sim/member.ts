@@ -258,7 +258,7 @@ export class SimMachine {
     repairs: Restarts,
     fullDisk: FullDisk,
   ): Promise<Stoppable> {
-    if (repairs.lacksRoom) await repairs.untilRoom();
+    if (repairs.lacksSpace) await repairs.untilFreeSpace();
     this.#lives++;
     const life = new Life(this.clock, this.#world.scheduler);
     this.#life = life;

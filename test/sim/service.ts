@@ -7,13 +7,13 @@ import type { Scheduler } from './scheduler.js';
 /** A member measures its disk each second, and may need a snapshot. */
 const RETURN_MS = 5000;
 
-const hasRoom = ({ disk }: SimMachine): boolean =>
+const hasSpace = ({ disk }: SimMachine): boolean =>
   disk.reportedFreeBytes > LEAVES_FREE_BYTES.besideReader;
 
 const isWell = (machine: SimMachine): boolean =>
   Boolean(machine.server?.leaderId) &&
   machine.process?.isHeld === false &&
-  hasRoom(machine) &&
+  hasSpace(machine) &&
   machine.disk.isHealthy &&
   !machine.isDamaged;
 
@@ -46,10 +46,10 @@ export class ServiceCheck {
     for (const machine of machines) {
       const { server, life } = machine;
       this.#committedIndex = Math.max(this.#committedIndex, server?.committedIndex ?? 0);
-      // A paused process has not seen the room.
-      const hasSeenRoom =
+      // A paused process has not seen the free space.
+      const hasSeenSpace =
         machine.disk.freeBytes > LEAVES_FREE_BYTES.besideReader && !machine.process?.isHeld;
-      if (!hasSeenRoom || machine.disk.sizeBytes < Infinity) this.#shortMs.set(machine, nowMs);
+      if (!hasSeenSpace || machine.disk.sizeBytes < Infinity) this.#shortMs.set(machine, nowMs);
       if (!machine.disk.isHealthy || machine.process?.isHeld) this.#sickMs.set(machine, nowMs);
       if (server?.isOutOfService !== true) {
         this.#excusedMs.delete(machine);
@@ -68,7 +68,7 @@ export class ServiceCheck {
         if (hasAll && cause === 'full')
           throw new Error(`${life} leaves service, although it has all that is committed`);
         const [troubledMs = -Infinity, fact] = {
-          full: [this.#shortMs.get(machine), 'its disk has room'] as const,
+          full: [this.#shortMs.get(machine), 'its disk has free space'] as const,
           slow: [this.#sickMs.get(machine), 'its disk is quick'] as const,
           link: [this.#troubledMs, 'all links and members are well'] as const,
         }[cause];

@@ -191,7 +191,7 @@ export const FULL_DISKS: Bias = {
   steps: 3,
   stepMs: [3000, 8000],
   faultMs: [3000, 6000],
-  faults: { 'its disk is short of room': 1 },
+  faults: { 'its disk is short of space': 1 },
 };
 
 /** Followers that need the leader's disk or its snapshot while disks hang or are full. */
@@ -201,13 +201,13 @@ const STARVED: Bias = {
   stepMs: [100, 500],
   faults: {
     "a follower has missed much, and the leader's disk hangs when it returns": 2,
-    'a follower has room for a snapshot, but not for the log': 2,
+    'a follower has free space for a snapshot, but not for the log': 2,
     'it publishes its URLs as etcd 3.4 does': 1,
   },
   writers: 1,
   longestPauseMs: 300,
   readers: [],
-  limits: { 'peer-rooms.WAL_PATIENCE_MS': 1000 },
+  limits: { 'peer-space.WAL_PATIENCE_MS': 1000 },
   server: { snapshotCount: 10, snapshotCatchupEntries: 1, walSegmentBytes: 4096, electionTicks: 3 },
 };
 

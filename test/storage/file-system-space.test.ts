@@ -129,7 +129,7 @@ test('a file system that reports no size is not taken for a full one', async () 
   assert.equal(await subject({ ...empty, blocks: 100, bavail: 2 }).freeMib(), 8192 / MIB);
 });
 
-test("a write that succeeds because somebody has made room is no right to root's reserve", async (context) => {
+test("a write that succeeds because somebody has made space is no right to root's reserve", async (context) => {
   const reports = [0, MIB];
   const disk: Disk = {
     ...nodeDisk,

@@ -66,7 +66,7 @@ test('who does not finish the handshake is not waited for', async (t) => {
   await closed;
 });
 
-test('who does not finish the handshake makes room for others, who then stay', async (t) => {
+test('who does not finish the handshake makes space for others, who then stay', async (t) => {
   if (!requireOpenssl(t)) return;
   const authority = TestCa.create(t);
   const limit = new ConnectionLimit(2, { replacesSilent: true });

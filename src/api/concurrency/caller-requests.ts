@@ -123,7 +123,7 @@ export class CallerRequests {
   async leaseOrNew(lease: bigint, limit: LeaseLimit): Promise<bigint> {
     if (lease !== 0n) return lease;
     withInnerErrors(() => this.#server.access.checkKnown(this.#requester));
-    await this.#makeRoom(leaseGrantCost, () => {});
+    await this.#makeSpace(leaseGrantCost, () => {});
     const id = this.#server.newLeaseId();
     const body = LeaseGrantRequest.encode({ ttl: OWN_LEASE_SECONDS, id });
     const release = withInnerErrors(() => limit.reserve(id));
@@ -165,7 +165,7 @@ export class CallerRequests {
         this.#checkQuotas(request, requester);
       }
     });
-    await this.#makeRoom(txnCost(request), () => {
+    await this.#makeSpace(txnCost(request), () => {
       this.#server.access.checkTxn(requester, request);
     });
     const result = await this.#propose(RequestKind.txn, body, sender);
@@ -184,9 +184,9 @@ export class CallerRequests {
     }
   }
 
-  /** Raises an alarm that stops all writes if there is no room, and `check` does not refuse the request anyway. */
-  async #makeRoom(costBytes: number, check: () => void): Promise<void> {
-    if (this.#server.quota.hasRoomFor(costBytes)) return;
+  /** Raises an alarm that stops all writes if there is no space, and `check` does not refuse the request anyway. */
+  async #makeSpace(costBytes: number, check: () => void): Promise<void> {
+    if (this.#server.quota.hasSpaceFor(costBytes)) return;
     withInnerErrors(check);
     await this.#server.spaceAlarm.raise();
     throw innerError(this.#server.quota.refusal());

@@ -72,7 +72,7 @@ export class ObserveCall implements StreamReceiver, WatchSink {
   // WatchSink: called while an entry is applied.
 
   events(watchId: bigint, revision: number, events: readonly Buffer[]): boolean {
-    let hasRoom = true;
+    let hasCapacity = true;
     for (const bytes of events) {
       // An earlier event of this batch has ended the watch.
       if (watchId !== this.#watchId) break;
@@ -81,13 +81,13 @@ export class ObserveCall implements StreamReceiver, WatchSink {
       if (type === EventType.DELETE) {
         this.#replaceWatch(() => this.#findLeader());
       } else if (this.#hasLeader) {
-        hasRoom = this.#sendLeader(kv, revision);
+        hasCapacity = this.#sendLeader(kv, revision);
       } else {
-        hasRoom = this.#sendLeader(kv, kv.modRevision);
+        hasCapacity = this.#sendLeader(kv, kv.modRevision);
         this.#replaceWatch(() => this.#follow(kv.key.toString('latin1'), kv.modRevision));
       }
     }
-    return hasRoom;
+    return hasCapacity;
   }
 
   progress(): void {}

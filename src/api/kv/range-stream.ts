@@ -65,7 +65,7 @@ class RangeStreamCall implements StreamReceiver {
   #ahead: RangeChunk | Promise<RangeChunk> | undefined;
   #sentBytes = 0;
   #isClosed = false;
-  #isWaitingForRoom = false;
+  #isWaitingForDrain = false;
 
   constructor(server: KvorumServer, headers: ResponseHeaders, clock: Clock, call: StreamCall) {
     this.#server = server;
@@ -93,8 +93,8 @@ class RangeStreamCall implements StreamReceiver {
   halfClosed(): void {}
 
   drained(): void {
-    if (!this.#isWaitingForRoom) return;
-    this.#isWaitingForRoom = false;
+    if (!this.#isWaitingForDrain) return;
+    this.#isWaitingForDrain = false;
     this.#next();
   }
 
@@ -171,10 +171,10 @@ class RangeStreamCall implements StreamReceiver {
       // Its error is reported when its turn comes.
       if (this.#ahead instanceof Promise) this.#ahead.catch(() => {});
     }
-    const hasRoom = this.#call.write(rangeChunk(this.#headers, records, end));
+    const hasCapacity = this.#call.write(rangeChunk(this.#headers, records, end));
     if (end !== undefined) this.#call.end(null);
-    else if (hasRoom) this.#clock.setImmediate(() => this.#next());
-    else this.#isWaitingForRoom = true;
+    else if (hasCapacity) this.#clock.setImmediate(() => this.#next());
+    else this.#isWaitingForDrain = true;
   }
 
   #fail(error: unknown): void {

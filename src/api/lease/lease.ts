@@ -131,7 +131,7 @@ function handleGrant(
   context: CallContext,
 ): void {
   const request = LeaseGrantRequest.decode(bytes);
-  if (!server.quota.hasRoomFor(leaseGrantCost)) {
+  if (!server.quota.hasSpaceFor(leaseGrantCost)) {
     server.access.checkKnown(server.callers.of(context));
     const refusal = server.quota.refusal();
     void server.spaceAlarm.raise().then(() => reply(refusal));

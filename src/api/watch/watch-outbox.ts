@@ -197,7 +197,7 @@ export class WatchOutbox implements TurnMember {
     waiting.run = undefined;
   }
 
-  /** Call it when the client has read and there is room again. */
+  /** Call it when the client has read and there is space again. */
   drained(): void {
     this.#isFull = false;
   }

@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { knob } from '../../base/knob.js';
 import { type Disk, type DiskFile, hasCode } from '../../storage/disk.js';
-import { whileRoom } from '../../storage/free-bytes.js';
+import { whileSpaceLasts } from '../../storage/free-bytes.js';
 import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError, MissingFileError } from '../errors.js';
@@ -63,7 +63,7 @@ export class DirectoryStorage implements BackupStorage {
     const file = await this.#create(part);
     try {
       // The directory may share its disk with the member, which must still be able to write.
-      await writeBlocks(file, whileRoom(content, this.#disk, this.#root, 'table'));
+      await writeBlocks(file, whileSpaceLasts(content, this.#disk, this.#root, 'table'));
     } catch (error) {
       await file.close();
       await this.#disk.removeTree(part);

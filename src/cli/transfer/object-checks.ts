@@ -211,9 +211,9 @@ export class ObjectChecks {
 
   #report({ reason, advice }: Doubt, isLeftOut: boolean, key: Buffer): void {
     const text = isLeftOut ? `left out, ${reason}` : reason;
-    const hasRoom = this.#doubts.size < MAX_REASONS || this.#doubts.has(text);
+    const hasCapacity = this.#doubts.size < MAX_REASONS || this.#doubts.has(text);
     const further = isLeftOut ? 'left out, in further encodings' : 'with further doubts';
-    count(this.#doubts, hasRoom ? text : further, key);
+    count(this.#doubts, hasCapacity ? text : further, key);
     for (const line of advice) this.#advice.add(line);
     this.#hasLeftOut ||= isLeftOut;
   }

@@ -23,19 +23,19 @@ interface Named {
   readonly values: Values | undefined;
 }
 
-/** Counts keys, and remembers the first ones for a report. Kinds of objects share the room evenly, and Events come last. */
+/** Counts keys, and remembers the first ones for a report. Kinds of objects share the space evenly, and Events come last. */
 export class Tally {
   count = 0;
   readonly #kinds = new Map<string, Named[]>();
 
   add(key: Buffer, kind = '', values?: Values): void {
     const named = this.#kinds.get(kind) ?? [];
-    if (++this.count > MAX_NAMED_KEYS && (kind === EVENT || !this.#makeRoom(named.length))) return;
+    if (++this.count > MAX_NAMED_KEYS && (kind === EVENT || !this.#makeSpace(named.length))) return;
     this.#kinds.set(kind, [...named, { key: Buffer.copyBytesFrom(key), values }]);
   }
 
   /** Forgets an Event, or a key of a kind that has at least two more than `count`. */
-  #makeRoom(count: number): boolean {
+  #makeSpace(count: number): boolean {
     if (this.#kinds.get(EVENT)?.pop() !== undefined) return true;
     const most = [...this.#kinds.values()].reduce((a, b) => (b.length > a.length ? b : a));
     return most.length > count + 1 && most.pop() !== undefined;

@@ -42,7 +42,7 @@ export interface GovernorDependencies {
 }
 
 /**
- * Lets the memory of the process follow its work. Under heavy load V8 has room, since a tight heap costs up to a
+ * Lets the memory of the process follow its work. Under heavy load V8's heap may grow, since a tight heap costs up to a
  * quarter of the throughput. Under light load there is time to keep the young generation small, to collect early, and
  * to return what malloc keeps.
  */
@@ -78,7 +78,7 @@ export class MemoryGovernor {
     this.#dependencies.clock.setInterval(() => this.#check(), CHECK_MS);
   }
 
-  /** Runs after each collection, so a burst gets its room at once. */
+  /** Runs after each collection, so a burst gets its memory at once. */
   #limitGrowth(): void {
     const { heap, allocator, clock } = this.#dependencies;
     const { youngBytes, oldBytes, bufferBytes, allocatedBytes } = heap.sizes();

@@ -151,9 +151,9 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
     if (this.#ending !== undefined) return true;
     const { exchange, response } = this.#setup;
     this.#begin(200, ANSWER_HEADERS);
-    const hasRoom = this.#sender.send(response, message, true);
-    if (!hasRoom && !this.#isHalfClosed) exchange.setPaused(true);
-    return hasRoom;
+    const hasCapacity = this.#sender.send(response, message, true);
+    if (!hasCapacity && !this.#isHalfClosed) exchange.setPaused(true);
+    return hasCapacity;
   }
 
   setPaused(isPaused: boolean): void {

@@ -59,7 +59,7 @@ export const NO_OBJECT: Place = { stage: STAGE.unowned };
 
 /**
  * Orders writes so that Kubernetes' controllers neither delete nor replace what comes back. Of other keys,
- * deletions come first, to make room.
+ * deletions come first, to make space.
  *
  * 1. A namespace that exists, because it may be terminating, and would take its objects along.
  * 2. Owners before what they own, which the garbage collector would delete without them. Likewise a claim before its volume.

@@ -105,7 +105,7 @@ export class Checkpointer {
     if (this.#isStopped || this.#running !== undefined || compactor.isTrimming) return;
     const isStale = this.#revision !== undefined && this.#revision < this.#removalRevision;
     if (isStale) {
-      // No start can use it, and the next one may need its room.
+      // No start can use it, and the next one may need its space.
       this.#run(() => this.#remove());
       return;
     }

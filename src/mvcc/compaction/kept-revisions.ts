@@ -27,11 +27,11 @@ export class RevisionCollector {
 
   add(main: number, code: number): void {
     if (code === FIRST_PUT) {
-      this.firstPuts = withRoom(this.firstPuts, this.firstPutsLength, 1);
+      this.firstPuts = withCapacity(this.firstPuts, this.firstPutsLength, 1);
       this.firstPuts[this.firstPutsLength++] = main;
       return;
     }
-    this.others = withRoom(this.others, this.othersLength, 2);
+    this.others = withCapacity(this.others, this.othersLength, 2);
     this.others[this.othersLength++] = main;
     this.others[this.othersLength++] = code;
   }
@@ -45,7 +45,7 @@ export class RevisionCollector {
   }
 }
 
-function withRoom(
+function withCapacity(
   array: Float64Array<ArrayBuffer>,
   length: number,
   more: number,

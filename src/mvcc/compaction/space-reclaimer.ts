@@ -2,7 +2,7 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, Scope } from '../../base/scope.js';
-import { byListShare, hadRoom, type SpaceRegion } from '../../storage/backend/index.js';
+import { byListShare, hadSpace, type SpaceRegion } from '../../storage/backend/index.js';
 import { allowanceOf } from '../../storage/space-budget.js';
 import type { KeySpace } from '../key-space.js';
 import type { StoreSpace } from '../types.js';
@@ -18,7 +18,7 @@ const LEAST_DEAD_SHARE = 0.01;
 const CHEAP_DEAD_SHARE = 0.5;
 /** Without compactions, the tables are looked at this often while clients write. */
 const CHECK_INTERVAL_MS = 60_000;
-/** And the room this often. */
+/** And the free space this often. */
 const LOOK_INTERVAL_MS = 250;
 const RETRIES = { firstMs: 1000, longestMs: CHECK_INTERVAL_MS };
 
@@ -38,15 +38,15 @@ export interface SpaceReclaimerDependencies {
  * - Their list in memory has reached its limit. Tiny records can do that long before the others.
  *
  * Then it rewrites the regions that gain most, and rests as long as each one took unless the need is urgent. A region
- * that has no room is left for later, and holds up no other.
+ * that does not fit is left for later, and holds up no other.
  */
 export class SpaceReclaimer {
   readonly #toleratedBytes: number;
   readonly #dependencies: SpaceReclaimerDependencies;
   #checkedMs = 0;
   #lookedMs = 0;
-  /** The dead records may reach their limit when there is less room than this. */
-  #checkBelowRoomBytes = -Infinity;
+  /** The dead records may reach their limit when there is less free space than this. */
+  #checkBelowFreeBytes = -Infinity;
   #running: Promise<void> | undefined;
   #isWanted = false;
   /** In this pass. */
@@ -70,7 +70,7 @@ export class SpaceReclaimer {
     return this.#running !== undefined;
   }
 
-  /** Call it when records have been removed, or room is needed. */
+  /** Call it when records have been removed, or free space is needed. */
   check(): void {
     this.#isWanted = true;
     this.#checkedMs = this.#dependencies.clock.nowMs();
@@ -88,8 +88,8 @@ export class SpaceReclaimer {
   }
 
   async #checkIfFilling(scope: Scope): Promise<void> {
-    const roomBytes = await this.#dependencies.store.roomFor('optional');
-    if (roomBytes < this.#checkBelowRoomBytes && !scope.isClosed) this.check();
+    const freeBytes = await this.#dependencies.store.freeSpaceFor('optional');
+    if (freeBytes < this.#checkBelowFreeBytes && !scope.isClosed) this.check();
   }
 
   /** Resolves when nothing is being rewritten. A later {@link check} starts again. */
@@ -128,7 +128,7 @@ export class SpaceReclaimer {
       this.reclaimedBytes += this.#freedBytes;
     }
     if (this.#scope.isClosed) return;
-    if (!(await hadRoom(store.freeMetadata()))) this.#hasLeftWork = true;
+    if (!(await hadSpace(store.freeMetadata()))) this.#hasLeftWork = true;
     if (this.#hasLeftWork && this.#incompletePasses === 1) {
       logger.warn(
         'too little free disk space to free more, or a snapshot that is being read keeps it',
@@ -140,17 +140,17 @@ export class SpaceReclaimer {
 
   async #keepDiskLimits(): Promise<void> {
     const { space, store } = this.#dependencies;
-    let roomBytes = (await store.roomFor('optional')) - store.wantedBytes;
-    if (roomBytes <= 0) await store.writeTables();
+    let freeBytes = (await store.freeSpaceFor('optional')) - store.wantedBytes;
+    if (freeBytes <= 0) await store.writeTables();
     const regions = (await store.regions()).map(uncounted);
     let deadBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -store.liveBytes);
-    // If they are over their allowance already, not before half of the room has gone.
-    const halfBytes = roomBytes > 0 ? roomBytes / 2 : -Infinity;
-    this.#checkBelowRoomBytes = roomBytes > deadBytes ? deadBytes : halfBytes;
-    const isCrowding = deadBytes > allowanceOf(deadBytes, roomBytes);
+    // If they are over their allowance already, not before half of the free space has gone.
+    const halfBytes = freeBytes > 0 ? freeBytes / 2 : -Infinity;
+    this.#checkBelowFreeBytes = freeBytes > deadBytes ? deadBytes : halfBytes;
+    const isCrowding = deadBytes > allowanceOf(deadBytes, freeBytes);
     const shareBytes = store.liveBytes * TOLERATED_SHARE + this.#toleratedBytes;
     const excess = (): number =>
-      deadBytes - Math.min(allowanceOf(deadBytes, roomBytes), shareBytes);
+      deadBytes - Math.min(allowanceOf(deadBytes, freeBytes), shareBytes);
     if (excess() <= 0) return;
     await subtractLive(regions, space, this.#scope);
     for (const region of regions.toSorted((a, b) => deadShareOf(b) - deadShareOf(a))) {
@@ -165,7 +165,7 @@ export class SpaceReclaimer {
       if (!(await this.#rewrite(region, leftBytes))) continue;
       deadBytes -= region.deadBytes;
       // The overhead of tables counts as dead, but it takes no disk space.
-      roomBytes += region.deadBytes - (region.usedBytes - region.diskBytes);
+      freeBytes += region.deadBytes - (region.usedBytes - region.diskBytes);
     }
   }
 
@@ -183,16 +183,16 @@ export class SpaceReclaimer {
   async #rewrite(region: SpaceRegion, leftBytes: number): Promise<boolean> {
     const { store, clock } = this.#dependencies;
     const startMs = clock.nowMs();
-    const roomBytes = await store.roomFor('besideReader');
-    const wouldCrowd = store.isKept(region) && roomBytes < leftBytes;
+    const freeBytes = await store.freeSpaceFor('besideReader');
+    const wouldCrowd = store.isKept(region) && freeBytes < leftBytes;
     const rewrite = async (): Promise<void> => {
       this.#freedBytes += await store.rewrite(region);
     };
-    if (wouldCrowd || !(await hadRoom(rewrite()))) {
+    if (wouldCrowd || !(await hadSpace(rewrite()))) {
       this.#hasLeftWork = true;
       return false;
     }
-    const isUrgent = roomBytes < 0 || store.listBytes > 2 * store.listLimitBytes;
+    const isUrgent = freeBytes < 0 || store.listBytes > 2 * store.listLimitBytes;
     if (!isUrgent) await this.#scope.sleep(clock.nowMs() - startMs);
     return true;
   }

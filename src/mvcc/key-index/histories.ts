@@ -2,11 +2,11 @@ import { knob, relate } from '../../base/knob.js';
 
 /** Versions in a sealed block. The history of a key that was written a million times is never copied. */
 const BLOCK_VERSIONS = knob('histories.BLOCK_VERSIONS', 256, [2, 4]);
-relate('doubling the room of a row reaches a block', () =>
+relate('doubling the capacity of a row reaches a block', () =>
   Number.isInteger(Math.log2(BLOCK_VERSIONS.value)),
 );
 const MIN_CAPACITY_VERSIONS = knob('histories.MIN_CAPACITY_VERSIONS', 64, [1]);
-/** A new shared array has room for so many times what is used. */
+/** A new shared array has capacity for so many times what is used. */
 const GROWTH = 1.5;
 
 /** A version is two numbers: its main revision, and its sized code (`sized-code.ts`). */
@@ -16,7 +16,7 @@ export const SIZED = 1;
 /** For each row: where its newest versions lie, how many they are, and how many would fit there. */
 const OFFSET = 0;
 const LENGTH = 1;
-const ROOM = 2;
+const CAPACITY = 2;
 const PLACE_NUMBERS = 3;
 
 /** The older part of a long history. */
@@ -36,7 +36,7 @@ export class Histories {
   readonly #places: Uint32Array;
   #shared = new Float64Array(MIN_CAPACITY_VERSIONS.value * 2);
   #end = 0;
-  /** The sum of all rows' room, at most `#end`. */
+  /** The sum of all rows' capacity, at most `#end`. */
   #usedVersions = 0;
   #sealed: Map<number, Sealed> | undefined;
 
@@ -73,10 +73,10 @@ export class Histories {
   push(index: number, main: number, sized: number): void {
     const places = this.#places;
     const place = index * PLACE_NUMBERS;
-    const room = places[place + ROOM] as number;
-    if (places[place + LENGTH] === room) {
-      if (room === BLOCK_VERSIONS.value) this.#seal(index);
-      else this.#enlarge(index, Math.max(1, room * 2));
+    const capacity = places[place + CAPACITY] as number;
+    if (places[place + LENGTH] === capacity) {
+      if (capacity === BLOCK_VERSIONS.value) this.#seal(index);
+      else this.#enlarge(index, Math.max(1, capacity * 2));
     }
     const length = places[place + LENGTH] as number;
     const at = ((places[place + OFFSET] as number) + length) * 2;
@@ -87,31 +87,31 @@ export class Histories {
 
   /**
    * Call it before {@link push} if many rows are about to get a version. If that needs a larger
-   * array, all rows get their room now: growing step by step would copy everything five times.
+   * array, all rows get their capacity now: growing step by step would copy everything five times.
    */
   expectMany(index: number): void {
-    const room = this.#place(index, ROOM);
-    if (this.#place(index, LENGTH) < room || room === BLOCK_VERSIONS.value) return;
-    if ((this.#end + this.#roomForNext(index)) * 2 > this.#shared.length) this.#enlargeAll();
+    const capacity = this.#place(index, CAPACITY);
+    if (this.#place(index, LENGTH) < capacity || capacity === BLOCK_VERSIONS.value) return;
+    if ((this.#end + this.#capacityForNext(index)) * 2 > this.#shared.length) this.#enlargeAll();
   }
 
   #enlargeAll(): void {
     let capacity = 0;
     const usedBefore = this.#usedVersions;
     for (let row = 0; row < this.#rows; row++) {
-      const wanted = this.#roomForNext(row);
+      const wanted = this.#capacityForNext(row);
       capacity += wanted;
-      // A row without versions has no room; it will take its one from the end.
-      if (this.#place(row, ROOM) > 0) this.#setRoom(row, wanted);
+      // A row without versions has no capacity; it will take its one from the end.
+      if (this.#place(row, CAPACITY) > 0) this.#setCapacity(row, wanted);
     }
     this.#repack(Math.max(capacity, usedBefore * GROWTH));
   }
 
-  /** The room that a row has after its next version. */
-  #roomForNext(index: number): number {
-    const room = this.#place(index, ROOM);
-    const mustGrow = this.#place(index, LENGTH) === room && room < BLOCK_VERSIONS.value;
-    return mustGrow ? Math.max(1, room * 2) : room;
+  /** The capacity that a row has after its next version. */
+  #capacityForNext(index: number): number {
+    const capacity = this.#place(index, CAPACITY);
+    const mustGrow = this.#place(index, LENGTH) === capacity && capacity < BLOCK_VERSIONS.value;
+    return mustGrow ? Math.max(1, capacity * 2) : capacity;
   }
 
   /** Forgets the oldest versions of a row; it must have so many. */
@@ -122,12 +122,12 @@ export class Histories {
     const length = this.#place(index, LENGTH);
     this.#shared.copyWithin(offset * 2, (offset + rest) * 2, (offset + length) * 2);
     this.#places[index * PLACE_NUMBERS + LENGTH] = length - rest;
-    // A key that was written often once, and now and then ever since, must not keep the room of that time.
-    let room = length > rest ? this.#place(index, ROOM) : 0;
-    while (room > 0 && (length - rest) * 4 <= room) room /= 2;
-    this.#setRoom(index, room);
-    const capacity = this.#shared.length / 2;
-    if (capacity > MIN_CAPACITY_VERSIONS.value && this.#usedVersions * 4 < capacity)
+    // A key that was written often once, and now and then ever since, must not keep the capacity of that time.
+    let capacity = length > rest ? this.#place(index, CAPACITY) : 0;
+    while (capacity > 0 && (length - rest) * 4 <= capacity) capacity /= 2;
+    this.#setCapacity(index, capacity);
+    const sharedVersions = this.#shared.length / 2;
+    if (sharedVersions > MIN_CAPACITY_VERSIONS.value && this.#usedVersions * 4 < sharedVersions)
       this.#repack(this.#usedVersions * GROWTH);
   }
 
@@ -157,15 +157,15 @@ export class Histories {
     return dropped;
   }
 
-  #setRoom(index: number, room: number): void {
-    this.#usedVersions += room - this.#place(index, ROOM);
-    this.#places[index * PLACE_NUMBERS + ROOM] = room;
+  #setCapacity(index: number, capacity: number): void {
+    this.#usedVersions += capacity - this.#place(index, CAPACITY);
+    this.#places[index * PLACE_NUMBERS + CAPACITY] = capacity;
   }
 
-  #enlarge(index: number, room: number): void {
-    if ((this.#end + room) * 2 > this.#shared.length)
-      this.#repack((this.#usedVersions + room) * GROWTH);
-    this.#setRoom(index, room);
+  #enlarge(index: number, capacity: number): void {
+    if ((this.#end + capacity) * 2 > this.#shared.length)
+      this.#repack((this.#usedVersions + capacity) * GROWTH);
+    this.#setCapacity(index, capacity);
     this.#moveToEnd(index, this.#shared);
   }
 
@@ -174,7 +174,7 @@ export class Histories {
     this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS.value, Math.ceil(capacity)) * 2);
     this.#end = 0;
     for (let index = 0; index < this.#rows; index++) {
-      if (this.#place(index, ROOM) > 0) this.#moveToEnd(index, old);
+      if (this.#place(index, CAPACITY) > 0) this.#moveToEnd(index, old);
     }
   }
 
@@ -185,6 +185,6 @@ export class Histories {
     const shared = this.#shared;
     for (let at = 0; at < numbers; at++) shared[to + at] = source[from + at] as number;
     this.#places[index * PLACE_NUMBERS + OFFSET] = this.#end;
-    this.#end += this.#place(index, ROOM);
+    this.#end += this.#place(index, CAPACITY);
   }
 }

@@ -38,7 +38,7 @@ export class KeyBytes {
     return this.#places[index * 2 + 1] as number;
   }
 
-  /** Makes room for a key. The caller writes it to {@link bufferOf} at {@link offsetOf}. */
+  /** Makes space for a key. The caller writes it to {@link bufferOf} at {@link offsetOf}. */
   reserve(index: number, lengthBytes: number): void {
     if (lengthBytes > MAX_PACKED_BYTES.value) {
       this.#long ??= new Map();

@@ -26,7 +26,7 @@ const MAX_BYTEWISE_COPY_BYTES = knob('key-rows.MAX_BYTEWISE_COPY_BYTES', 64, [4]
 
 /**
  * Memory of the index, measured with a million keys and rounded up: a row with its places in table and
- * tree, and the spare room of the arrays that hold keys and older versions. A key with a lease is
+ * tree, and the spare capacity of the arrays that hold keys and older versions. A key with a lease is
  * also a string in that lease's set.
  */
 const BYTES_PER_ROW = 96;

@@ -9,7 +9,7 @@ import {
   type TreeNode,
 } from './key-tree-nodes.js';
 
-/** Number of entries or children in a new node. The remaining room is for later insertions. */
+/** Number of entries or children in a new node. The remaining space is for later insertions. */
 const FILL = knob('key-tree-loader.FILL', 48, [3, 4]);
 relate('a new node is not too full', () => FILL.value <= NODE_CAPACITY.value);
 /** Leaves built per turn of the event loop. */

@@ -71,9 +71,9 @@ export async function checkMigration(
       checkRecord,
     );
     const sizeBytes = await disk.fileSizeBytes(path);
-    const room = 'dataDir' in subject ? await freeBytesIn(disk, subject.dataDir) : sizeBytes;
-    if (room < sizeBytes) {
-      throw new MigrationRefusedError(notEnoughSpace(room, sizeBytes));
+    const freeBytes = 'dataDir' in subject ? await freeBytesIn(disk, subject.dataDir) : sizeBytes;
+    if (freeBytes < sizeBytes) {
+      throw new MigrationRefusedError(notEnoughSpace(freeBytes, sizeBytes));
     }
     return {
       path,

@@ -25,7 +25,7 @@ export interface Situation {
   readonly mustGo: boolean;
   /** The leader goes now, with or without a successor. A transfer that may fail is still better than an election. */
   readonly isLastChance: boolean;
-  /** The members with more room than a leader that is short of it. */
+  /** The members with more space than a leader that is short of it. */
   readonly betterOff: readonly bigint[];
   /** If set, only disks and links that have passed a test count. Otherwise untested ones are assumed to work. */
   readonly isTested: boolean;
@@ -97,11 +97,11 @@ class Prospects {
 
   /**
    * Whether a quorum would acknowledge the entries of `member` as leader. A voter that gets no entries now counts if it
-   * has room and the disk of `member` works, since it would catch up from that disk.
+   * has free space and the disk of `member` works, since it would catch up from that disk.
    */
   commits(member: MemberHealth): boolean {
     const acknowledges = (voter: MemberHealth): boolean => {
-      if (voter.intake === Intake.NONE) return voter.room > 0 && !member.diskHangs;
+      if (voter.intake === Intake.NONE) return voter.freeSpace > 0 && !member.diskHangs;
       // While the leader's WAL hangs, a successor may lag only because uncommitted entries fill its memory.
       const isHeldUp = voter === member && this.#leader.wal === WalSpeed.TOO_SLOW;
       return voter.intake === Intake.CURRENT || isHeldUp;
@@ -123,7 +123,7 @@ class Prospects {
     if (betterOff.includes(member.id)) return 'space';
     const isSlower =
       member.walStallMs > Math.max(leader.walStallMs, electionTimeoutMs / WRITES_PER_SEGMENT);
-    const isWorse = member.isBehind || isSlower || member.room < leader.room;
+    const isWorse = member.isBehind || isSlower || member.freeSpace < leader.freeSpace;
     if (!member.isReported || isWorse || !lapses.isWell(member.id)) return undefined;
     const served = this.#servedBy(member);
     const lost = this.#servedBy(leader).filter((voter) => !served.includes(voter));
@@ -139,7 +139,7 @@ class Prospects {
     return [
       Number(this.commits(member)),
       -member.intake,
-      member.room,
+      member.freeSpace,
       Number(!member.isBehind),
       Number(this.#situation.lapses.isWell(member.id)),
       this.#servedBy(member).length,
@@ -160,7 +160,7 @@ class Prospects {
     const gains = (voter: MemberHealth): boolean =>
       !served.includes(voter) &&
       (voter.intake !== Intake.NONE || hasPassed(member, voter)) &&
-      voter.room > 0 &&
+      voter.freeSpace > 0 &&
       !voter.diskHangs &&
       this.#situation.lapses.patienceMs(voter.id) < Infinity;
     return this.#servedBy(member).flatMap((voter) => (gains(voter) ? voter.id : []));

@@ -8,16 +8,16 @@ import {
 import type { NodeId, RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
 import { Wait } from '../replication/wait.js';
-import type { PeerRooms } from '../space/peer-rooms.js';
+import type { PeerSpace } from '../space/peer-space.js';
 import type { MemberTests } from './member-tests.js';
 
-export const ROOMS = { full: 0, tight: 1, ample: 2 };
+export const SPACE_RANKS = { full: 0, tight: 1, ample: 2 };
 
 export interface FollowersDependencies {
   readonly node: Pick<RaftView, 'term' | 'lastIndex' | 'matchIndex'>;
   readonly peers: Pick<PeerLink, 'partialBytesFrom' | 'activeSinceMs'>;
   readonly tests: Pick<MemberTests, 'hasFailed'>;
-  readonly others: Pick<PeerRooms, 'all'>;
+  readonly others: Pick<PeerSpace, 'all'>;
 }
 
 class Follower {
@@ -69,7 +69,14 @@ export class Followers {
   assume({ id, isLearner }: Member, isHeard: boolean): MemberHealth {
     const isOut = this.#dependencies.others.all.find((other) => other.id === id)?.isOutOfService;
     const intake = isHeard ? Intake.CURRENT : Intake.NONE;
-    const known = { id, isLearner, isHeard, mayLead: isHeard && !isOut, intake, room: ROOMS.ample };
+    const known = {
+      id,
+      isLearner,
+      isHeard,
+      mayLead: isHeard && !isOut,
+      intake,
+      freeSpace: SPACE_RANKS.ample,
+    };
     return { ...newMemberHealth(), ...known };
   }
 

@@ -13,7 +13,7 @@ import type { DiskMonitor } from '../replication/disk-monitor.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { ServiceState } from '../service-state.js';
 import type { SpaceMonitor } from '../space/space-monitor.js';
-import { Followers, type FollowersDependencies, ROOMS } from './followers.js';
+import { Followers, type FollowersDependencies, SPACE_RANKS } from './followers.js';
 import type { Lapses } from './lapses.js';
 import type { MemberTests } from './member-tests.js';
 
@@ -36,7 +36,7 @@ export interface HealthDependencies extends FollowersDependencies {
   readonly tests: MemberTests;
   readonly lapses: Pick<Lapses, 'note' | 'movedFor' | 'isWell'>;
   readonly disk: Pick<DiskMonitor, 'health' | 'isBusy'>;
-  readonly space: Pick<SpaceMonitor, 'roomState'>;
+  readonly space: Pick<SpaceMonitor, 'spaceState'>;
   readonly service: Pick<ServiceState, 'cause'>;
 }
 
@@ -239,7 +239,7 @@ export class Health {
       isReported: true,
       mayLead: driver.mayCampaign && service.cause === undefined,
       intake: intake.isStarved ? Intake.NONE : Intake.CURRENT,
-      room: ROOMS[space.roomState],
+      freeSpace: SPACE_RANKS[space.spaceState],
       priority: this.#waivesPriority ? 0 : this.#options.priority,
       isBehind: intake.isBehind,
       logTerm: driver.lastTerm,
@@ -248,7 +248,7 @@ export class Health {
       outOfServiceCause: service.cause ?? '',
       connected: cluster.members().flatMap(({ id }) => (this.#isConnected(id) ? id : [])),
       ...disk.health,
-      ...(space.roomState === 'full' && !disk.health.diskHangs && { wal: WalSpeed.QUICK }),
+      ...(space.spaceState === 'full' && !disk.health.diskHangs && { wal: WalSpeed.QUICK }),
       ...tests.results,
     };
   }

@@ -40,7 +40,7 @@ export interface LeadershipDependencies {
   readonly health: Pick<Health, 'members' | 'lacksReports'>;
   readonly tests: Pick<MemberTests, 'ask'>;
   readonly lapses: Pick<Lapses, 'isWell' | 'patienceMs'>;
-  readonly room: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
+  readonly freeSpace: { readonly decision: Pick<SpaceDecision, 'betterOff'> };
   readonly queries: Pick<ClusterQueries, 'testLink'>;
   readonly reads: { ready(): Promise<void> };
 }
@@ -182,7 +182,7 @@ export class Leadership {
   }
 
   #choose(given: Partial<Situation>): Choice[] {
-    const { cluster, node, health, room, lapses } = this.#dependencies;
+    const { cluster, node, health, freeSpace, lapses } = this.#dependencies;
     // While this member leads alone, the witness would not let the other voter lead.
     if (node.leadsAlone) return [];
     return chooseLeader({
@@ -193,7 +193,7 @@ export class Leadership {
       hasStandIn: node.hasStandIn,
       electionTimeoutMs: this.#electionTimeoutMs,
       mustGo: false,
-      betterOff: room.decision.betterOff,
+      betterOff: freeSpace.decision.betterOff,
       isTested: false,
       isLastChance: false,
       failedId: this.#failedId,

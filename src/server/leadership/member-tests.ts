@@ -19,7 +19,7 @@ export interface MemberTestsDependencies {
   readonly node: Pick<RaftView, 'leader'>;
   readonly queries: Pick<ClusterQueries, 'testLink'>;
   readonly disk: Pick<DiskMonitor, 'health' | 'testWal'>;
-  readonly space: Pick<SpaceMonitor, 'roomState'>;
+  readonly space: Pick<SpaceMonitor, 'spaceState'>;
 }
 
 /**
@@ -82,7 +82,7 @@ export class MemberTests {
   linkTested(): boolean {
     const { disk, space } = this.#dependencies;
     this.#walTicks = 2 * this.#electionTicks;
-    return disk.health.wal === WalSpeed.QUICK && space.roomState !== 'full';
+    return disk.health.wal === WalSpeed.QUICK && space.spaceState !== 'full';
   }
 
   /** Call it when a term begins: a test of the WAL would delay the sync of a vote. */
@@ -112,7 +112,7 @@ export class MemberTests {
   #testWal(): void {
     const { node, disk, space } = this.#dependencies;
     const mayHaveRecovered = disk.health.wal === WalSpeed.TOO_SLOW && node.leader !== NO_NODE;
-    if ((this.#walTicks > 0 || mayHaveRecovered) && space.roomState !== 'full') disk.testWal();
+    if ((this.#walTicks > 0 || mayHaveRecovered) && space.spaceState !== 'full') disk.testWal();
   }
 
   async #testLink(link: typeof UNTESTED, peerUrls: readonly string[]): Promise<void> {

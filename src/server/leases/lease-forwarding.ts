@@ -15,7 +15,7 @@ import { RequestWindow } from './request-window.js';
 
 /**
  * Limit of different calls of TimeToLive that wait to be sent. Each takes about 1 KiB. A caller may have as many as are
- * still free, so it always leaves room for others. Renewals are limited by their streams.
+ * still free, so it always leaves space for others. Renewals are limited by their streams.
  */
 export const MAX_QUEUED = Math.max(50_000, Math.floor(memoryLimitBytes(2 ** 27, 1 / 8) / 1024));
 /**
@@ -160,7 +160,7 @@ export class LeaseForwarding {
         queuedAtMs: nowMs,
         cancelPause: undefined,
       };
-      if (!this.#hasRoomFor(request)) throw this.#error('RequestTooManyRequests');
+      if (!this.#hasSpaceFor(request)) throw this.#error('RequestTooManyRequests');
       const waiter: Waiter = {
         request,
         timeoutMs: deadlineMs - nowMs,
@@ -196,7 +196,7 @@ export class LeaseForwarding {
     if (requests.length > 0) scope.setImmediate(() => this.#send());
   }
 
-  #hasRoomFor(request: Request): boolean {
+  #hasSpaceFor(request: Request): boolean {
     if (request.kind === 'renewal' || this.#alone.find(request) !== undefined) return true;
     return this.#alone.lengthOf(request.caller) < MAX_QUEUED - this.#alone.length;
   }
@@ -251,7 +251,7 @@ export class LeaseForwarding {
   #send(): void {
     const urls = this.#leaderUrls;
     if (urls === undefined) return;
-    while (this.#window.hasRoom) {
+    while (this.#window.hasCapacity) {
       const request = this.#take(this.#alone);
       if (request === undefined) break;
       void this.#sendAlone(urls, request);

@@ -45,7 +45,7 @@ export class RequestWindow {
     this.#widened = widened;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     if (this.#sentSincePause >= MAX_PER_TURN.value) return false;
     return this.#inFlight - this.#overdue < this.#size && this.#inFlight < MAX_CONNECTIONS.value;
   }

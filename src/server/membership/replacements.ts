@@ -99,7 +99,7 @@ export class Replacements {
       // place first.
       const leavesAtOnce = old?.isLearner === true && isAdmitted;
       if (leavesAtOnce) await membership.remove(old.id);
-      this.#checkRoom(old);
+      this.#checkCapacity(old);
       const { name, peerUrls, oldId } = request;
       const fields = { name, 'peer-urls': peerUrls, 'old-member-id': formatId(oldId) };
       logger.warn('replacing a member that has no data', fields);
@@ -155,7 +155,7 @@ export class Replacements {
   }
 
   /** Checks both steps before the first, even without `--strict-reconfig-check`. */
-  #checkRoom(old: Member | undefined): void {
+  #checkCapacity(old: Member | undefined): void {
     const { cluster, inService: peers, scope } = this.#dependencies;
     const learners = cluster.members().filter(({ id, isLearner }) => isLearner && id !== old?.id);
     if (learners.length >= learnerLimit(cluster)) {

@@ -10,7 +10,7 @@ import { quorumOf } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 
-type Queries = Pick<ClusterQueries, 'members' | 'fact' | 'room'>;
+type Queries = Pick<ClusterQueries, 'members' | 'fact' | 'freeSpace'>;
 
 interface State {
   readonly name: string;
@@ -46,16 +46,16 @@ export async function restartProblem(
 
 async function stateOf({ name, peerUrls }: InitialMember, queries: Queries): Promise<State> {
   try {
-    const [{ members }, leader, room] = await Promise.all([
+    const [{ members }, leader, freeSpace] = await Promise.all([
       Promise.any(peerUrls.map((url) => queries.members(url))),
       queries.fact(peerUrls, 'leader'),
-      queries.room(peerUrls),
+      queries.freeSpace(peerUrls),
     ]);
     const listed = members.find((each) => each.peerUrls.some((url) => peerUrls.includes(url)));
     if (listed === undefined) return { name, absence: 'has not joined' };
     // A learner never campaigns, so it may name a leader that is gone. Its answer must not count as `hasLeader`.
     if (listed.isLearner) return { name, absence: 'is a learner' };
-    if (room?.isOutOfService === true) return { name, absence: 'is out of service' };
+    if (freeSpace?.isOutOfService === true) return { name, absence: 'is out of service' };
     // An etcd does not say who leads.
     return { name, hasLeader: leader !== 0n };
   } catch {

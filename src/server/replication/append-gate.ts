@@ -28,7 +28,7 @@ export const MAX_WAITING_APPEND_BYTES = knob(
 );
 
 /** The disk space of a follower. */
-export interface AppendRoom {
+export interface AppendSpace {
   /** After true, the entries are written. After false, it is asked again at each tick, and more often under load. */
   takes(entries: readonly Entry[], committedIndex: number): boolean;
 }
@@ -45,16 +45,16 @@ export interface AppendGateDependencies {
   readonly applies: { readonly index: number };
   readonly durable: { readonly index: number };
   readonly unapplied: UnappliedBytes;
-  readonly room: AppendRoom | undefined;
+  readonly freeSpace: AppendSpace | undefined;
 }
 
 /**
- * Gives Raft a leader's entries only while this member has room for them. To Raft, the others are late or lost.
+ * Gives Raft a leader's entries only while this member has memory and disk space for them. To Raft, the others are late or lost.
  *
- * 1. The first append without room waits here with a few that follow it, and then the leader's stream is paused.
+ * 1. The first append that does not fit waits here with a few that follow it, and then the leader's stream is paused.
  * 2. What arrives beyond those is dropped. Each append is answered as an empty one at the place where the waiting
  *    ones begin. A rejection would make the leader send everything again at once.
- * 3. When there is room, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
+ * 3. When there is space, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
  *    an empty one that follows them, and the leader sends them again.
  */
 export class AppendGate {
@@ -112,7 +112,7 @@ export class AppendGate {
     node.step(createMessage({ ...first, entries: [], commit: this.#commit }));
   }
 
-  /** Gives Raft the next waiting append if there is room now, and returns whether it has. */
+  /** Gives Raft the next waiting append if there is space now, and returns whether it has. */
   admitNext(): boolean {
     const first = this.#waiting[0];
     if (first === undefined) return false;
@@ -135,11 +135,11 @@ export class AppendGate {
 
   /** After true, Raft must get the append. */
   #admits(append: Message): boolean {
-    const { node, appends, unapplied, room } = this.#dependencies;
+    const { node, appends, unapplied, freeSpace } = this.#dependencies;
     const entries = node.newEntriesOf(append);
     if (entries.length === 0) return true;
     if (appends.isBlocked || !this.#hasMemoryFor(append)) return false;
-    if (room?.takes(entries, Math.max(this.#commit, append.commit)) === false) return false;
+    if (freeSpace?.takes(entries, Math.max(this.#commit, append.commit)) === false) return false;
     unapplied.add(entries);
     return true;
   }

@@ -22,7 +22,7 @@ import {
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
-import { AppendGate, type AppendRoom, type AppendStreams } from './append-gate.js';
+import { AppendGate, type AppendSpace, type AppendStreams } from './append-gate.js';
 import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
 import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { DurableLog } from './durable-log.js';
@@ -63,7 +63,7 @@ export interface RaftDriverDependencies {
   /** While the backend is full, no entries are applied. */
   readonly backend: Pick<Backend, 'isFull' | 'whenNotFull'>;
   /** Asked last before Raft takes entries from a leader. */
-  readonly room?: AppendRoom | undefined;
+  readonly freeSpace?: AppendSpace | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -99,7 +99,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #isStopped = false;
 
   constructor(options: RaftDriverOptions, dependencies: RaftDriverDependencies) {
-    const { node, storage, wal, backend, room, clock, logger } = dependencies;
+    const { node, storage, wal, backend, freeSpace, clock, logger } = dependencies;
     this.#options = options;
     this.node = node;
     this.#node = node;
@@ -112,7 +112,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     const unapplied = new UnappliedBytes(() => Math.min(this.#applies.index, durable.index));
     const shared = { driver: this, applies: this.#applies, durable, unapplied };
     this.#appends = new AppendQueue({ memberId: node.id }, { ...shared, storage, wal });
-    this.#gate = new AppendGate({ ...shared, node, appends: this.#appends, room });
+    this.#gate = new AppendGate({ ...shared, node, appends: this.#appends, freeSpace });
   }
 
   /**

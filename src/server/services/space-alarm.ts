@@ -21,7 +21,7 @@ const RAISED_WITHIN_MS = 60_000;
  * The alarm ends when less than this share of the quota is used. The difference prevents it from being raised
  * and cleared again and again.
  */
-const ENOUGH_ROOM_SHARE = 0.9;
+const ENOUGH_SPACE_SHARE = 0.9;
 
 export interface SpaceAlarmDependencies {
   readonly alarms: Pick<Alarms, 'isRaised' | 'has' | 'list'>;
@@ -136,7 +136,7 @@ export class SpaceAlarm {
   #isLost(id: bigint): boolean {
     const checks = this.#isForDisks ? ABSENT_AFTER_CHECKS : LOST_AFTER_CHECKS;
     const isDown = (this.#lostChecks.get(id) ?? 0) > checks;
-    return isDown && this.#dependencies.driver.isLeader && !this.#isRaised && this.#hasEnoughRoom;
+    return isDown && this.#dependencies.driver.isLeader && !this.#isRaised && this.#hasEnoughSpace;
   }
 
   /** Counts checks instead of milliseconds: after a pause of this process, healthy members may not be connected yet. */
@@ -157,9 +157,9 @@ export class SpaceAlarm {
     return this.#dependencies.alarms.isRaised(AlarmType.corrupt);
   }
 
-  get #hasEnoughRoom(): boolean {
+  get #hasEnoughSpace(): boolean {
     const { quota, disks } = this.#dependencies;
-    return quota.usedShare < ENOUGH_ROOM_SHARE && !disks.lacksQuorum;
+    return quota.usedShare < ENOUGH_SPACE_SHARE && !disks.lacksQuorum;
   }
 
   async #check(): Promise<void> {
@@ -180,7 +180,7 @@ export class SpaceAlarm {
 
   async #endOwnAlarm(): Promise<void> {
     const { quota, requests, service, logger } = this.#dependencies;
-    if (!this.#isRaised || !this.#hasEnoughRoom || this.#mustKeepAlarms || !this.#mayBeOwn) return;
+    if (!this.#isRaised || !this.#hasEnoughSpace || this.#mustKeepAlarms || !this.#mayBeOwn) return;
     if (this.#hasEndedWhileOut && service?.isOut) return;
     this.#hasEndedWhileOut = service?.isOut === true;
     logger.info('there is enough space again, clearing the NOSPACE alarm', {

@@ -40,8 +40,8 @@ export interface ConvertDependencies {
    * checksums.
    */
   readonly checkRecord?: (key: Buffer, value: Buffer) => void;
-  /** Rejects if the disk has no room for so many more bytes. */
-  readonly takeRoom?: (sizeBytes: number) => Promise<void>;
+  /** Rejects if the disk has no free space for so many more bytes. */
+  readonly takeSpace?: (sizeBytes: number) => Promise<void>;
   /** Reports how much of the file's data has been copied. The file is slightly larger than its data. */
   readonly onProgress?: (copiedBytes: number, fileBytes: number) => void;
 }
@@ -145,12 +145,12 @@ async function copyBucket(
   bucket: BoltBucket,
   name: BucketName,
   target: CopyTarget,
-  { clock, signal, checkRecord, takeRoom, onProgress }: ConvertDependencies,
+  { clock, signal, checkRecord, takeSpace, onProgress }: ConvertDependencies,
 ): Promise<void> {
   const { backend, meta } = target;
   let untilPause = PAIRS_PER_TURN.value;
   for await (const batch of bucket.scan()) {
-    await takeRoom?.(batch.reduce((sum, [key, value]) => sum + key.length + value.length, 0));
+    await takeSpace?.(batch.reduce((sum, [key, value]) => sum + key.length + value.length, 0));
     signal?.throwIfAborted();
     if (backend.failure !== undefined) throw backend.failure;
     for (const [key, value] of batch) {

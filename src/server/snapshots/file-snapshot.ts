@@ -120,10 +120,10 @@ export async function stageFiles(
   stream: AsyncIterable<Buffer>,
   directory: string,
   { index, term, confState }: ExpectedPosition,
-  { disk, clock, logger, takeRoom }: ConvertDependencies,
+  { disk, clock, logger, takeSpace }: ConvertDependencies,
 ): Promise<void> {
   await disk.makeDirectory(directory);
-  await unpackFiles(stream, directory, { disk, clock, takeRoom });
+  await unpackFiles(stream, directory, { disk, clock, takeSpace });
   await using backend = await Backend.open({ path: directory }, { clock, logger, disk });
   if (backend.consistentIndex !== index) {
     throw new SnapshotRefusedError(

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { type Disk, type DiskFile, promised } from '../../storage/disk.js';
-import { roomGuard, roomIn } from '../../storage/free-bytes.js';
+import { freeSpaceIn, spaceGuard } from '../../storage/free-bytes.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { convertDatabase, type ExpectedPosition } from './convert.js';
 import { SnapshotRefusedError } from './errors.js';
@@ -34,7 +34,7 @@ export interface IncomingSnapshotDependencies {
   /** Knows which snapshots Raft has accepted that are not installed yet. */
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot'>;
   /** Is told when a snapshot does not fit, so that the member frees what it can. */
-  readonly room?: { snapshotEnded(hasFitted: boolean): void };
+  readonly freeSpace?: { snapshotEnded(hasFitted: boolean): void };
   readonly space?: { readonly rewritingBytes: number };
   readonly step?: (name: IncomingStep) => void;
 }
@@ -128,16 +128,16 @@ export class IncomingSnapshots {
 
   async #save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
     const { index } = expected;
-    const { staging, disk, clock, logger, room, step = () => {} } = this.#dependencies;
+    const { staging, disk, clock, logger, freeSpace, step = () => {} } = this.#dependencies;
     const { signal } = this.#stopping;
     const bodyPath = join(this.#options.snapDirectory, `tmp-${index.toString(16)}.snap.db`);
-    await this.#makeRoom(index);
+    await this.#makeSpace(index);
     try {
-      const takeRoom = this.#roomGuard();
+      const takeSpace = this.#spaceGuard();
       const startMs = clock.nowMs();
-      const { areFiles, body } = await sniffFiles(this.#limited(database, takeRoom));
+      const { areFiles, body } = await sniffFiles(this.#limited(database, takeSpace));
       const part = staging.partPath(index);
-      const tools = { disk, clock, logger, signal, takeRoom };
+      const tools = { disk, clock, logger, signal, takeSpace };
       if (areFiles) await stageFiles(body, part, expected, tools);
       else await this.#storeBody(bodyPath, body);
       step('body stored');
@@ -149,7 +149,7 @@ export class IncomingSnapshots {
       step('backend written');
       await staging.finish(index);
       this.#lastStaged = index;
-      room?.snapshotEnded(true);
+      freeSpace?.snapshotEnded(true);
       step('backend staged');
       const fields = { 'snapshot-index': index, 'took-ms': Math.round(clock.nowMs() - startMs) };
       logger.info('staged the database of a snapshot', {
@@ -163,20 +163,20 @@ export class IncomingSnapshots {
   }
 
   /** A snapshot that filled the disk, even for a moment, would stop the member at its next vote. */
-  #roomGuard(): (sizeBytes: number) => Promise<void> {
-    const { disk, room, space } = this.#dependencies;
+  #spaceGuard(): (sizeBytes: number) => Promise<void> {
+    const { disk, freeSpace, space } = this.#dependencies;
     const directory = dirname(this.#options.snapDirectory);
-    return roomGuard(
-      async () => (await roomIn(disk, directory, 'deletion')) - (space?.rewritingBytes ?? 0),
+    return spaceGuard(
+      async () => (await freeSpaceIn(disk, directory, 'deletion')) - (space?.rewritingBytes ?? 0),
       () => {
-        room?.snapshotEnded(false);
+        freeSpace?.snapshotEnded(false);
         return new SnapshotRefusedError('no space left for the snapshot beside the store');
       },
     );
   }
 
   /** Removes staged backends that are no longer needed. */
-  async #makeRoom(index: number): Promise<void> {
+  async #makeSpace(index: number): Promise<void> {
     const { staging, driver } = this.#dependencies;
     const others = (await staging.indexes()).filter((staged) => staged !== index);
     const awaited = others.filter((staged) => driver.awaitsSnapshot(staged));
@@ -192,7 +192,7 @@ export class IncomingSnapshots {
   /** Ends the stream when the member stops, or the database is too large. */
   async *#limited(
     database: AsyncIterable<Buffer>,
-    takeRoom: (sizeBytes: number) => Promise<void>,
+    takeSpace: (sizeBytes: number) => Promise<void>,
   ): AsyncGenerator<Buffer> {
     const { maxDatabaseBytes = Number.POSITIVE_INFINITY } = this.#options;
     let sizeBytes = 0;
@@ -202,7 +202,7 @@ export class IncomingSnapshots {
       if (sizeBytes > maxDatabaseBytes) {
         throw new SnapshotRefusedError(`the database is larger than ${maxDatabaseBytes} bytes`);
       }
-      await takeRoom(chunk.length);
+      await takeSpace(chunk.length);
       yield chunk;
     }
   }

@@ -43,8 +43,8 @@ export interface OutgoingSnapshotDependencies {
   readonly node: Pick<RaftView, 'matchIndex'>;
   readonly traffic: Pick<SnapshotTraffic, 'began' | 'ended'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot' | 'activeSinceMs'>;
-  /** What a member that is short of room has free for a snapshot; infinite for all others. */
-  readonly roomOf?: ((id: NodeId) => number) | undefined;
+  /** What a member that is short of space has free for a snapshot; infinite for all others. */
+  readonly freeSpaceOf?: ((id: NodeId) => number) | undefined;
   /** Reports the result to Raft, once for each message whose term of office has not ended. */
   readonly reportSnapshot: (id: NodeId, succeeded: boolean) => void;
 }
@@ -188,8 +188,8 @@ export class OutgoingSnapshots {
   }
 
   #fits(id: NodeId): boolean {
-    const { backend, roomOf = () => Infinity } = this.#dependencies;
-    return roomOf(id) > backend.knownSizeBytes;
+    const { backend, freeSpaceOf = () => Infinity } = this.#dependencies;
+    return freeSpaceOf(id) > backend.knownSizeBytes;
   }
 
   /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */

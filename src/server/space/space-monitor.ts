@@ -1,12 +1,12 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
-import type { RoomReport, RoomState } from '../../peer/index.js';
+import type { SpaceReport, SpaceState } from '../../peer/index.js';
 import type { ServiceState } from '../service-state.js';
 import { type FreeingDependencies, freeing } from './freeing.js';
 import * as rules from './space-state.js';
 
-/** The disks are measured this often while little is written, and room is not short. */
+/** The disks are measured this often while little is written, and free space is not short. */
 const IDLE_CHECK_MS = 1000;
 
 /** The replica: it gives the monitor the state of the cluster, raises the alarm, and admits waiting writes. */
@@ -14,7 +14,7 @@ export interface SpaceOwner {
   quorum(): Pick<rules.Measurements, 'role' | 'others' | 'quorumSize'>;
   hasAlarm(): boolean;
   spaceExceeded(): void;
-  /** `DiskRoom` has a new measurement and decision. */
+  /** `FreeSpace` has a new measurement and decision. */
   spaceMeasured(): void;
 }
 
@@ -45,7 +45,7 @@ export class SpaceMonitor {
 
   /** A restart does not end this member's alarm. The first check corrects that if it was raised for a quota. */
   start(hasOwnAlarm: boolean): void {
-    const { scope, room } = this.#dependencies;
+    const { scope, freeSpace } = this.#dependencies;
     if (hasOwnAlarm)
       this.#condition = {
         ...rules.START,
@@ -53,20 +53,20 @@ export class SpaceMonitor {
         takesPuts: false,
         noQuorumMs: rules.CHECK_MS,
       };
-    room.onStale = () => this.#checks.wake();
+    freeSpace.onStale = () => this.#checks.wake();
     scope.setInterval(() => this.#checks.isAwake || this.#startCheck(), IDLE_CHECK_MS);
     this.#startCheck();
   }
 
-  /** Only a member that is short of room asks. A leader asks back, and so do all at its request. */
-  answer(asksBack: boolean): RoomReport {
-    const { driver, backend, room, others, service } = this.#dependencies;
+  /** Only a member that is short of space asks. A leader asks back, and so do all at its request. */
+  answer(asksBack: boolean): SpaceReport {
+    const { driver, backend, freeSpace, others, service } = this.#dependencies;
     if (driver.isLeader || asksBack) others.ask();
     if (driver.isLeader) this.#checks.wake();
     return {
-      state: this.roomState,
+      state: this.spaceState,
       appliedIndex: backend.consistentIndex,
-      snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, room.measuredFor('deletion')),
+      snapshotBytes: Math.min(Number.MAX_SAFE_INTEGER, freeSpace.measuredFor('deletion')),
       isOutOfService: service.isOut,
       isSlow: service.isOut && service.cause !== 'full',
       cause: service.cause,
@@ -75,7 +75,7 @@ export class SpaceMonitor {
     };
   }
 
-  get roomState(): RoomState {
+  get spaceState(): SpaceState {
     return this.#condition.state;
   }
 
@@ -98,9 +98,9 @@ export class SpaceMonitor {
   }
 
   #startCheck(): void {
-    const { scope, room, driver } = this.#dependencies;
+    const { scope, freeSpace, driver } = this.#dependencies;
     if (this.#check !== undefined) return;
-    this.#check = room.measure(driver.lastIndex, driver.durable.index).then(() => {
+    this.#check = freeSpace.measure(driver.lastIndex, driver.durable.index).then(() => {
       this.#check = undefined;
       if (!scope.isClosed) this.#act(this.#measure());
     });
@@ -108,18 +108,18 @@ export class SpaceMonitor {
   }
 
   #measure(): rules.Measurements {
-    const { room, others, driver, backend, owner } = this.#dependencies;
+    const { freeSpace, others, driver, backend, owner } = this.#dependencies;
     const othersAppliedIndex = Math.max(0, ...others.all.map((other) => other.appliedIndex ?? 0));
     return {
-      roomFor: (work) => room.measuredFor(work),
-      isAmple: room.isAmple,
+      freeSpaceFor: (work) => freeSpace.measuredFor(work),
+      isAmple: freeSpace.isAmple,
       promisedBytes: backend.space.promisedBytes,
-      wantedBytes: room.wantedBytes(driver.isLeader),
+      wantedBytes: freeSpace.wantedBytes(driver.isLeader),
       isFreeing: this.#free(),
       hasReader: backend.openViewCount > 0,
-      refusedIndex: room.takeRefusal(othersAppliedIndex, driver.lastIndex),
+      refusedIndex: freeSpace.takeRefusal(othersAppliedIndex, driver.lastIndex),
       lastIndex: driver.lastIndex,
-      isOutpaced: driver.hasPausedAppends && room.measuredFor('put') + backend.deadBytes > 0,
+      isOutpaced: driver.hasPausedAppends && freeSpace.measuredFor('put') + backend.deadBytes > 0,
       nowMs: this.#dependencies.scope.nowMs(),
       ...this.#service,
       ...owner.quorum(),
@@ -132,7 +132,7 @@ export class SpaceMonitor {
   }
 
   #act(now: rules.Measurements): void {
-    const { scope, room, others, driver, service, owner, logger } = this.#dependencies;
+    const { scope, freeSpace, others, driver, service, owner, logger } = this.#dependencies;
     const condition = rules.nextCondition(this.#condition, now);
     service.report('full', condition.fitness);
     const decision = rules.decide(condition, { ...now, ...this.#service });
@@ -140,9 +140,9 @@ export class SpaceMonitor {
     this.#condition = condition;
     if (this.isFull && !wasFull) logger.warn('the disk is full: free space or enlarge the volume');
     if (wasFull && !this.isFull) logger.info('the disk has free space for puts again');
-    if (driver.isLeader && decision.wantedBytes > 0 && room.decision.wantedBytes === 0)
+    if (driver.isLeader && decision.wantedBytes > 0 && freeSpace.decision.wantedBytes === 0)
       logger.warn('a request or the end of a lease is too large for the free disk space');
-    room.follow(decision);
+    freeSpace.follow(decision);
     const isAnyTight = [condition, ...others.all].some(({ state = 'ample' }) => state !== 'ample');
     const isAnyOut = service.isOut || others.all.some((other) => other.isOutOfService);
     if (decision.isShort || isAnyTight || isAnyOut || owner.hasAlarm()) others.ask();

@@ -1,18 +1,18 @@
 /** What a member does when disks fill, as a pure function. docs/internals-store.md has the rules in words. */
 import { invariant } from '../../base/invariant.js';
-import type { RoomReport, RoomState } from '../../peer/index.js';
+import type { SpaceReport, SpaceState } from '../../peer/index.js';
 import { LEAVES_FREE_BYTES, type Work } from '../../storage/space-budget.js';
 import type { Fitness, ServicePhase } from '../service-state.js';
 
 /** Times are counted in checks, because a pause of the process says nothing about freeing. */
 export const CHECK_MS = 50;
-/** With no room and nothing being freed for this long, a member is full. Most readers have ended by then. */
+/** With no free space and nothing being freed for this long, a member is full. Most readers have ended by then. */
 export const FULL_AFTER_MS = 1500;
 /** How long freeing or the alarm may take. A call that has waited so long can be answered before it times out. */
 export const PATIENCE_MS = 2 * FULL_AFTER_MS;
 
 export interface Measurements {
-  readonly roomFor: (work: Work) => number;
+  readonly freeSpaceFor: (work: Work) => number;
   readonly isAmple: boolean;
   /** The space reserved for entries that are not in the store yet. */
   readonly promisedBytes: number;
@@ -24,7 +24,7 @@ export interface Measurements {
   /** While this member refuses committed entries, the newest one that it knows of; otherwise 0. */
   readonly refusedIndex: number;
   readonly lastIndex: number;
-  /** Many appends wait, and freeing all dead records would make room for puts. */
+  /** Many appends wait, and freeing all dead records would make space for puts. */
   readonly isOutpaced: boolean;
   readonly nowMs: number;
   /** The service phase if a full disk is among the causes; otherwise `serving`. */
@@ -33,18 +33,18 @@ export interface Measurements {
   readonly isOutOfService: boolean;
   readonly role: 'leader' | 'follower' | 'learner';
   /** The other voters that can be reached. */
-  readonly others: readonly (Partial<RoomReport> & { readonly id: bigint })[];
+  readonly others: readonly (Partial<SpaceReport> & { readonly id: bigint })[];
   /** 1 if a witness lets either of two go on alone. */
   readonly quorumSize: number;
 }
 
 /** The state, and for how long its causes have held. */
 export const START = {
-  state: 'ample' as RoomState,
+  state: 'ample' as SpaceState,
   fitness: 'follows' as Fitness,
-  /** The member has room for puts, and is not out of service because of a full disk. */
+  /** The member has free space for puts, and is not out of service because of a full disk. */
   takesPuts: true,
-  /** No room for puts, not counting the time of freeing. */
+  /** No free space for puts, not counting the time of freeing. */
   stuckMs: 0,
   /** The committed entry that its clients wait for. Taking earlier ones does not help them, so `refusedMs` goes on. */
   awaitedIndex: 0,
@@ -63,9 +63,9 @@ export type SpaceCondition = Readonly<typeof START>;
 
 export function nextCondition(last: SpaceCondition, now: Measurements): SpaceCondition {
   const { refusedIndex, role } = now;
-  const hasRoom = now.roomFor('put') > 0 && now.wantedBytes === 0;
-  const stuckMs = hasRoom ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
-  const isBehind = now.lastIndex < last.awaitedIndex && (refusedIndex > 0 || !hasRoom);
+  const hasSpace = now.freeSpaceFor('put') > 0 && now.wantedBytes === 0;
+  const stuckMs = hasSpace ? 0 : last.stuckMs + (now.isFreeing ? 0 : CHECK_MS);
+  const isBehind = now.lastIndex < last.awaitedIndex && (refusedIndex > 0 || !hasSpace);
   const awaitedIndex = isBehind ? last.awaitedIndex : refusedIndex;
   const stepMs = refusedIndex > 0 ? CHECK_MS : -CHECK_MS;
   const refusedMs = isBehind ? Math.max(0, last.refusedMs + stepMs) : 0;
@@ -74,15 +74,16 @@ export function nextCondition(last: SpaceCondition, now: Measurements): SpaceCon
   const fitness = fitnessOf(timed, now);
   const state = stateOf(timed, fitness, now);
   const takesPuts = state !== 'full' && now.phase === 'serving';
-  const asksToWait = refusedIndex > 0 && !hasRoom && now.isOutpaced && (now.isFreeing || hadReader);
+  const asksToWait =
+    refusedIndex > 0 && !hasSpace && now.isOutpaced && (now.isFreeing || hadReader);
   invariant(fitness !== 'cannot follow' || isBehind, 'only a member that lacks entries leaves');
-  // One that is out of service for lack of room counts as full, also to itself, so that it returns if it is needed.
+  // One that is out of service for lack of space counts as full, also to itself, so that it returns if it is needed.
   const areFull = now.others.map(
     (other) => other.state === 'full' || (other.isOutOfService && !other.isSlow),
   );
   if (role !== 'learner') areFull.push(!takesPuts);
-  const withRoom = areFull.filter((isFull) => !isFull).length;
-  const lacksQuorum = withRoom < areFull.length && withRoom < now.quorumSize;
+  const withSpace = areFull.filter((isFull) => !isFull).length;
+  const lacksQuorum = withSpace < areFull.length && withSpace < now.quorumSize;
   const noQuorumMs = lacksQuorum ? last.noQuorumMs + CHECK_MS : 0;
   const isAlarmOverdue = role === 'leader' && noQuorumMs > (canLogAlarm(now) ? PATIENCE_MS : 0);
   const isAsked = now.others.some((other) => other.asksToWait);
@@ -99,24 +100,24 @@ export function nextCondition(last: SpaceCondition, now: Measurements): SpaceCon
   };
 }
 
-const canLogAlarm = ({ roomFor }: Measurements): boolean => roomFor('alarm') > 0;
+const canLogAlarm = ({ freeSpaceFor }: Measurements): boolean => freeSpaceFor('alarm') > 0;
 
 function fitnessOf(last: SpaceCondition, now: Measurements): Fitness {
   const isHopeless = last.stuckMs >= FULL_AFTER_MS && !now.isFreeing && !last.hadReader;
   if (last.refusedMs >= (isHopeless ? 5 * CHECK_MS : PATIENCE_MS) && now.refusedIndex > 0)
     return 'cannot follow';
-  const mayReturn = now.refusedIndex === 0 && (now.roomFor('put') > 0 || last.noQuorumMs > 0);
+  const mayReturn = now.refusedIndex === 0 && (now.freeSpaceFor('put') > 0 || last.noQuorumMs > 0);
   return mayReturn ? 'follows' : 'unwell';
 }
 
-function stateOf(last: SpaceCondition, fitness: Fitness, now: Measurements): RoomState {
+function stateOf(last: SpaceCondition, fitness: Fitness, now: Measurements): SpaceState {
   if (now.phase !== 'serving') return fitness === 'follows' ? 'tight' : 'full';
   const isExhausted = last.stuckMs >= FULL_AFTER_MS;
-  // It stays full until optional work has room again, so that the alarm is not raised on and off.
+  // It stays full until optional work has free space again, so that the alarm is not raised on and off.
   const wasFull = !last.takesPuts;
-  const lacksRoom = now.roomFor(wasFull ? 'optional' : 'put') <= 0;
+  const lacksSpace = now.freeSpaceFor(wasFull ? 'optional' : 'put') <= 0;
   const refuses = now.role !== 'leader' && now.wantedBytes > 0;
-  if ((lacksRoom || refuses) && (wasFull || isExhausted)) return 'full';
+  if ((lacksSpace || refuses) && (wasFull || isExhausted)) return 'full';
   return now.isAmple ? 'ample' : 'tight';
 }
 
@@ -134,17 +135,17 @@ export const FIRST_DECISION = {
   quorumBytes: Infinity,
   /** Full disks leave no quorum for puts. */
   lacksQuorum: false,
-  /** Freeing cannot make more room now. */
+  /** Freeing cannot make more space now. */
   isExhausted: false,
   wantedBytes: 0,
   /** Readers must give up the files that they keep. */
   isNeededBack: false,
   /** Puts have to wait, or soon will. */
   isShort: false,
-  /** The others should ask for this member's report, although they have room. */
+  /** The others should ask for this member's report, although they have free space. */
   wantsToBeAsked: false,
   raisesAlarm: false,
-  /** The members to whom a leader that is short of room should hand over. */
+  /** The members to whom a leader that is short of space should hand over. */
   betterOff: [] as readonly bigint[],
 };
 export type SpaceDecision = Readonly<typeof FIRST_DECISION>;
@@ -152,7 +153,7 @@ export type SpaceDecision = Readonly<typeof FIRST_DECISION>;
 export function decide(condition: SpaceCondition, now: Measurements): SpaceDecision {
   const { wantedBytes } = now;
   const quorumBytes = now.role === 'leader' ? underWayBytes(condition, now) : Infinity;
-  const leftBytes = Math.min(now.roomFor('put'), quorumBytes) - now.promisedBytes;
+  const leftBytes = Math.min(now.freeSpaceFor('put'), quorumBytes) - now.promisedBytes;
   const isShort = leftBytes <= 0 || wantedBytes > 0 || !condition.takesPuts;
   const isAlarmDue = raisesAlarm(condition, now);
   const handsOver = now.role === 'leader' && isShort && quorumBytes > 0 && !isAlarmDue;
@@ -193,7 +194,7 @@ export function underWayBytes({ askedSinceMs }: SpaceCondition, now: Measurement
   return (reserves[now.quorumSize - 2] ?? Infinity) / 4;
 }
 
-/** Those to whom a leader that is short of room may hand over: a quorum that is better off, or none. */
+/** Those to whom a leader that is short of space may hand over: a quorum that is better off, or none. */
 export function successors({ state }: SpaceCondition, now: Measurements): bigint[] {
   const betterOff = othersInService(now).filter(({ state: other = 'full', snapshotBytes = 0 }) => {
     if (now.wantedBytes > 0) return other !== 'full' && snapshotBytes > now.wantedBytes;

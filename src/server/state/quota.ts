@@ -38,7 +38,7 @@ function defaultMemoryQuotaBytes(memoryBytes: number): number {
 }
 
 /**
- * Checks whether there is room for a request: on disk, where only data in use counts, and in memory,
+ * Checks whether there is space for a request: on disk, where only data in use counts, and in memory,
  * for the key index.
  */
 export class Quota {
@@ -48,7 +48,7 @@ export class Quota {
   readonly reportedBytes: number;
   /** Infinity if there is no quota. */
   readonly memoryLimitBytes: number;
-  /** Keys with a lease also take room on V8's heap, which has a limit of its own. */
+  /** Keys with a lease also take space on V8's heap, which has a limit of its own. */
   readonly #heapLimitBytes: number;
   readonly #dependencies: QuotaDependencies;
 
@@ -71,7 +71,7 @@ export class Quota {
 
   /**
    * How much of the memory quota is used; 1: all. In a full store, deletions that a compaction had to
-   * keep count half: only a later revision can remove them, and that needs room for a write. The
+   * keep count half: only a later revision can remove them, and that needs space for a write. The
    * list of compacted revisions counts as far as it is over its own limit.
    */
   get memoryShare(): number {
@@ -89,7 +89,7 @@ export class Quota {
   }
 
   /** True if the request costs nothing, or fits into the remaining space. */
-  hasRoomFor(costBytes: number): boolean {
+  hasSpaceFor(costBytes: number): boolean {
     if (costBytes === 0) return true;
     return this.usedBytes + costBytes < this.limitBytes && this.memoryShare < 1;
   }
@@ -103,7 +103,7 @@ export class Quota {
     return 'the key index has reached its quota of memory (--quota-memory-bytes)';
   }
 
-  /** The error for a request without room. */
+  /** The error for a request without space. */
   refusal(): EtcdError {
     return new EtcdError('NoSpace', this.explanation);
   }

@@ -315,7 +315,7 @@ export class Backend {
   }
 
   /**
-   * Resolves when there is room and no entry is being applied, or when the store has failed (then a put
+   * Resolves when there is space and no entry is being applied, or when the store has failed (then a put
    * throws).
    */
   whenNotFull(): Promise<void> {

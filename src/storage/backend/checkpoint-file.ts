@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
-import { whileRoom } from '../free-bytes.js';
+import { whileSpaceLasts } from '../free-bytes.js';
 import { writeBlocks } from '../write-blocks.js';
 import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
@@ -93,7 +93,7 @@ export class CheckpointFile {
     }
     try {
       const file = await this.#disk.open(partPath, 'create');
-      const content = whileRoom(frames(), this.#disk, this.#directory, 'optional');
+      const content = whileSpaceLasts(frames(), this.#disk, this.#directory, 'optional');
       await writeBlocks(file, content).finally(() => file.close());
       await this.#seal(sealOf(sizeBytes, crc));
       await this.#disk.rename(partPath, this.#path);

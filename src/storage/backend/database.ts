@@ -40,7 +40,7 @@ export interface Database extends KeyValueStore {
   /** Size on disk. */
   sizeBytes(): Promise<number>;
   /** How much this work may write to its disk. */
-  roomFor(work: Work): Promise<number>;
+  freeSpaceFor(work: Work): Promise<number>;
   tables(): Promise<Table[]>;
   /** Size of a range in the table files. */
   tableBytes(range: StoreRange): Promise<number>;

@@ -16,8 +16,8 @@ const DELETION_COPIES = 3;
 const RECORD_OVERHEAD_BYTES = 16;
 
 /** The disk is too full for a rewrite. Nothing has changed. */
-export class NoRoomError extends BackendError {
-  override readonly name = 'NoRoomError';
+export class NoSpaceError extends BackendError {
+  override readonly name = 'NoSpaceError';
 
   constructor(neededBytes: number) {
     const needed = `${Math.ceil(neededBytes / 2 ** 20)} MiB`;
@@ -96,7 +96,7 @@ export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]>
 
 /**
  * Leaves `promisedBytes` for entries that are under way.
- * @throws NoRoomError
+ * @throws NoSpaceError
  */
 export async function rewriteRegion(
   database: SplitDatabase,
@@ -104,11 +104,11 @@ export async function rewriteRegion(
   promisedBytes = 0,
 ): Promise<void> {
   const { revisions } = database;
-  await assertRoom(revisions, range, promisedBytes).catch(async (error: unknown) => {
+  await assertSpace(revisions, range, promisedBytes).catch(async (error: unknown) => {
     // A disk that is this full can only recover through regions that are mostly dead.
-    if (!(error instanceof NoRoomError)) throw error;
+    if (!(error instanceof NoSpaceError)) throw error;
     const neededBytes = promisedBytes + (await writtenBytes(database, range));
-    if ((await revisions.roomFor('table')) < neededBytes) throw error;
+    if ((await revisions.freeSpaceFor('table')) < neededBytes) throw error;
   });
   await database.rewrite(revisions, range);
 }
@@ -129,7 +129,7 @@ async function writtenBytes(database: SplitDatabase, range: StoreRange): Promise
   return sizeBytes;
 }
 
-/** @throws NoRoomError */
+/** @throws NoSpaceError */
 export async function rewriteMetadata(
   database: SplitDatabase,
   range: StoreRange = { gte: FIRST_KEY, lt: BEYOND_LAST_KEY },
@@ -142,9 +142,9 @@ export async function rewriteMetadata(
 
 /**
  * On a full disk, LevelDB would fail in the middle of a merge, and then take no more writes.
- * @throws NoRoomError
+ * @throws NoSpaceError
  */
-export async function assertRoom(
+export async function assertSpace(
   revisions: Database,
   range: StoreRange,
   promisedBytes = 0,
@@ -154,10 +154,10 @@ export async function assertRoom(
   await assertFree(revisions, mergedBytes + promisedBytes);
 }
 
-/** @throws NoRoomError */
+/** @throws NoSpaceError */
 export async function assertFree(part: Database, mergedBytes: number): Promise<void> {
-  if ((await part.roomFor('rewrite')) >= mergedBytes) return;
+  if ((await part.freeSpaceFor('rewrite')) >= mergedBytes) return;
   // A small database has small memtables.
-  if ((await part.roomFor('rescue')) >= mergedBytes + 2 * (await part.sizeBytes())) return;
-  throw new NoRoomError(mergedBytes + LEAVES_FREE_BYTES.rewrite);
+  if ((await part.freeSpaceFor('rescue')) >= mergedBytes + 2 * (await part.sizeBytes())) return;
+  throw new NoSpaceError(mergedBytes + LEAVES_FREE_BYTES.rewrite);
 }

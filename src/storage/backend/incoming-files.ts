@@ -1,7 +1,7 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import { type Disk, promised } from '../disk.js';
-import { withRoom } from '../with-room.js';
+import { withCapacity } from '../with-capacity.js';
 import { writeBlocks } from '../write-blocks.js';
 import { verifyTable, verifyTableBytes } from './leveldb/index.js';
 
@@ -15,8 +15,8 @@ export const MAX_BUFFERED_BYTES = knob('incoming-files.MAX_BUFFERED_BYTES', 12 <
 export interface IncomingFilesDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** Rejects if the disk has no room for so many more bytes. */
-  readonly takeRoom?: ((sizeBytes: number) => Promise<void>) | undefined;
+  /** Rejects if the disk has no free space for so many more bytes. */
+  readonly takeSpace?: ((sizeBytes: number) => Promise<void>) | undefined;
 }
 
 const isTable = (path: string): boolean => path.endsWith('.ldb');
@@ -30,14 +30,14 @@ const isTable = (path: string): boolean => path.endsWith('.ldb');
 export class IncomingFiles {
   readonly #disk: Disk;
   readonly #clock: Clock;
-  readonly #takeRoom: IncomingFilesDependencies['takeRoom'];
+  readonly #takeSpace: IncomingFilesDependencies['takeSpace'];
   /** Of the files that are being written. The free space may not show them yet. */
   #writingBytes = 0;
   /** Oldest first. Each gives its buffer back when its file is durable. */
   readonly #writing: Promise<Buffer>[] = [];
 
-  constructor({ disk, clock, takeRoom }: IncomingFilesDependencies) {
-    this.#takeRoom = takeRoom;
+  constructor({ disk, clock, takeSpace }: IncomingFilesDependencies) {
+    this.#takeSpace = takeSpace;
     this.#disk = disk;
     this.#clock = clock;
   }
@@ -54,13 +54,13 @@ export class IncomingFiles {
       return;
     }
     const free = this.#writing.length < BUFFERS ? undefined : await this.#writing.shift();
-    const buffer = withRoom(free ?? Buffer.alloc(0), sizeBytes);
+    const buffer = withCapacity(free ?? Buffer.alloc(0), sizeBytes);
     let filledBytes = 0;
     for await (const piece of content) filledBytes += piece.copy(buffer, filledBytes);
     const bytes = buffer.subarray(0, filledBytes);
     if (isTable(path)) await this.#verify(path, bytes);
     this.#writingBytes += filledBytes;
-    await this.#takeRoom?.(this.#writingBytes);
+    await this.#takeSpace?.(this.#writingBytes);
     const writing = this.#write(path, bytes).then(() => buffer);
     // A later call reports the error.
     writing.catch(() => {});

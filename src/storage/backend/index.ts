@@ -32,6 +32,6 @@ export type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 export { finishInterruptedMigration } from './old-store/migrate.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
-export { byListShare, hadRoom, type SpaceRegion } from './space.js';
+export { byListShare, hadSpace, type SpaceRegion } from './space.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
 export type { RecordRun } from './write-buffer.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Disk } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
-import { roomIn } from '../free-bytes.js';
+import { freeSpaceIn } from '../free-bytes.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -132,7 +132,7 @@ async function whileLocked<T>({ disk, path }: ManifestReader, work: () => Promis
  */
 async function removeUnlisted(manifest: ManifestReader): Promise<void> {
   const { disk, path } = manifest;
-  if ((await roomIn(disk, path, 'besideReader')) >= 0) return;
+  if ((await freeSpaceIn(disk, path, 'besideReader')) >= 0) return;
   const files = await manifest.read();
   const listed = new Set(files?.levels.flat().map(tableName));
   const names = await disk.readDirectory(path);

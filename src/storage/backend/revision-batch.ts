@@ -24,7 +24,7 @@ export class RevisionBatch {
   readonly #revisions: Database;
   readonly #before: RevisionSet;
   readonly #parts: StoreBatch[] = [];
-  #roomBytes = 0;
+  #leftBytes = 0;
   /** By latin1 key without its prefix. They are newer than those in {@link #restored}. */
   readonly #listed = new Map<string, boolean>();
   /** The deleted keys that were put again. One entry can have millions. */
@@ -53,12 +53,12 @@ export class RevisionBatch {
       // No purge takes a record after the last one. Writing it again would cost its space at each crash.
       if (isNew && this.#revisions.getSync(key)?.equals(value)) return;
     }
-    if (this.#roomBytes <= 0) {
+    if (this.#leftBytes <= 0) {
       this.#parts.push(this.#revisions.batch());
-      this.#roomBytes = PART_BYTES.value;
+      this.#leftBytes = PART_BYTES.value;
     }
     (this.#parts.at(-1) as StoreBatch).put(key, value);
-    this.#roomBytes -= key.length + value.length + RECORD_OVERHEAD_BYTES;
+    this.#leftBytes -= key.length + value.length + RECORD_OVERHEAD_BYTES;
   }
 
   del(key: Buffer): void {

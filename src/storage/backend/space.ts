@@ -7,7 +7,7 @@ import type { Work } from '../space-budget.js';
 import { DELETED_PREFIX } from './buckets.js';
 import {
   assertFree,
-  NoRoomError,
+  NoSpaceError,
   type Region,
   regionsOf,
   rewriteMetadata,
@@ -46,12 +46,12 @@ export class KeyBucketSpace {
   readonly listLimitBytes: number;
   /** What the owner has accepted and not written yet. No rewrite takes that. */
   promisedBytes = 0;
-  /** What the owner waits for beyond the usual room. */
+  /** What the owner waits for beyond the usual space. */
   wantedBytes = 0;
-  /** The owner is about to go out of service for lack of room, so clients must not keep tables any longer. */
+  /** The owner is about to go out of service for lack of space, so clients must not keep tables any longer. */
   isNeededBack = false;
   #rewritingBytes = 0;
-  /** The budget has room for one rewrite at a time. */
+  /** The budget allows one rewrite at a time. */
   readonly #rewriter = new Semaphore(1);
   readonly #backend: SpaceOwner;
   readonly #database: () => SplitDatabase;
@@ -80,14 +80,14 @@ export class KeyBucketSpace {
     return this.#backend.isKept(region.firstKey);
   }
 
-  async roomFor(work: Work): Promise<number> {
-    return await this.#database().revisions.roomFor(work);
+  async freeSpaceFor(work: Work): Promise<number> {
+    return await this.#database().revisions.freeSpaceFor(work);
   }
 
-  /** Gives the newest revisions a region, if there is room for that. */
+  /** Gives the newest revisions a region, if there is space for that. */
   async writeTables(): Promise<void> {
     await this.#backend.whenWritten();
-    if ((await this.roomFor('table')) >= 0) await this.#database().writeTables();
+    if ((await this.freeSpaceFor('table')) >= 0) await this.#database().writeTables();
   }
 
   /** Without those that a start has counted as deleted as a whole: the WAL brings them back. */
@@ -106,7 +106,7 @@ export class KeyBucketSpace {
 
   /**
    * Resolves to the bytes that it has freed.
-   * @throws NoRoomError
+   * @throws NoSpaceError
    */
   async rewrite(region: StoreRange): Promise<number> {
     const database = this.#database();
@@ -129,8 +129,8 @@ export class KeyBucketSpace {
   }
 
   /**
-   * Rewrites all tables without deleted data. A region that has no room comes last, because the others may make some.
-   * @throws NoRoomError, or BackendError if a reader does not end
+   * Rewrites all tables without deleted data. A region that does not fit comes last, because the others may free space.
+   * @throws NoSpaceError, or BackendError if a reader does not end
    */
   async defragment(clock: Clock): Promise<void> {
     const database = this.#database();
@@ -149,14 +149,17 @@ export class KeyBucketSpace {
       regionsLeft = Math.max(0, regionsLeft - 1);
     };
     const later: typeof steps = [];
-    for (const step of steps) if (!(await hadRoom(take(step)))) later.push(step);
+    for (const step of steps) if (!(await hadSpace(take(step)))) later.push(step);
     for (const step of later) await take(step);
   }
 
   /** A reader keeps the old tables, so all that is left to write must fit beside them. */
   async #waitForReaders(clock: Clock, leftBytes: number): Promise<void> {
     const endMs = clock.nowMs() + READER_PATIENCE_MS;
-    while (this.#backend.openViewCount > 0 && (await this.roomFor('besideReader')) < leftBytes) {
+    while (
+      this.#backend.openViewCount > 0 &&
+      (await this.freeSpaceFor('besideReader')) < leftBytes
+    ) {
       if (clock.nowMs() >= endMs) {
         throw new BackendError(
           'backend: not enough free disk space to defragment while a snapshot or backup is being read',
@@ -166,17 +169,17 @@ export class KeyBucketSpace {
     }
   }
 
-  /** Rewrites regions, the most worthwhile first, until the list has at most this size or no region has room. */
+  /** Rewrites regions, the most worthwhile first, until the list has at most this size or no region fits. */
   async shortenList(targetBytes: number): Promise<void> {
     for (const region of byListShare(await this.regions())) {
       if (this.listBytes <= targetBytes) return;
-      await hadRoom(this.rewrite(region));
+      await hadSpace(this.rewrite(region));
     }
   }
 
   /**
    * Frees the space of those parts of the list that are gone.
-   * @throws NoRoomError
+   * @throws NoSpaceError
    */
   async freeMetadata(): Promise<void> {
     const database = this.#database();
@@ -194,9 +197,9 @@ export function byListShare<T extends SpaceRegion>(regions: readonly T[]): T[] {
 }
 
 /** Resolves to false if the work was refused for lack of free space. */
-export function hadRoom(work: Promise<unknown>): Promise<boolean> {
+export function hadSpace(work: Promise<unknown>): Promise<boolean> {
   return work.then(
     () => true,
-    (error: unknown) => (error instanceof NoRoomError ? false : Promise.reject(error)),
+    (error: unknown) => (error instanceof NoSpaceError ? false : Promise.reject(error)),
   );
 }

@@ -172,7 +172,7 @@ export class SplitDatabase implements KeyValueStore {
   }
 
   async #removeOldTables(): Promise<void> {
-    if ((await this.revisions.roomFor('table')) >= 0) await this.writeTables();
+    if ((await this.revisions.freeSpaceFor('table')) >= 0) await this.writeTables();
   }
 
   /** See {@link Database.visitAll}. For a range within one bucket. */

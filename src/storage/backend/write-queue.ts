@@ -87,7 +87,7 @@ export class WriteQueue {
   #flushRun: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   readonly #flushWaiters: FlushWaiter[] = [];
-  #roomWaiters: (() => void)[] = [];
+  #notFullWaiters: (() => void)[] = [];
   /** Writing waits for the ends of these pauses. */
   readonly #pauses = new Set<Promise<void>>();
   #cancelTimer: (() => void) | undefined;
@@ -192,7 +192,7 @@ export class WriteQueue {
     this.#index = index;
     this.#term = term;
     this.#endGroup();
-    if (this.#afterEntry.length > 0 || this.#roomWaiters.length > 0) this.#entryEnded();
+    if (this.#afterEntry.length > 0 || this.#notFullWaiters.length > 0) this.#entryEnded();
     this.#flushIfDue();
   }
 
@@ -200,7 +200,7 @@ export class WriteQueue {
     const waiting = this.#afterEntry;
     this.#afterEntry = [];
     for (const run of waiting) run();
-    if (!this.isFull) this.#releaseRoomWaiters();
+    if (!this.isFull) this.#releaseNotFullWaiters();
   }
 
   /**
@@ -287,12 +287,12 @@ export class WriteQueue {
     return resume;
   }
 
-  /** Resolves when there is room and no entry is being applied, or when the queue has stopped. */
+  /** Resolves when there is space and no entry is being applied, or when the queue has stopped. */
   whenNotFull(): Promise<void> {
     const canAcceptWork = !this.isFull && !this.#isEntryOpen;
     if (canAcceptWork || this.#failure !== undefined) return Promise.resolve();
     this.#startFlush();
-    return new Promise((resolve) => this.#roomWaiters.push(resolve));
+    return new Promise((resolve) => this.#notFullWaiters.push(resolve));
   }
 
   /** Stops timers and waiting callbacks; those that wait for a flush receive `failure`. */
@@ -302,7 +302,7 @@ export class WriteQueue {
     for (const waiter of this.#flushWaiters.splice(0)) waiter.run(failure);
     // These callbacks check for the failure themselves.
     for (const run of this.#afterEntry.splice(0)) run();
-    this.#releaseRoomWaiters();
+    this.#releaseNotFullWaiters();
   }
 
   /**
@@ -375,7 +375,7 @@ export class WriteQueue {
         this.#runFlushWaiters();
       }
       this.#inFlight = undefined;
-      if (!this.isFull && !this.#isEntryOpen) this.#releaseRoomWaiters();
+      if (!this.isFull && !this.#isEntryOpen) this.#releaseNotFullWaiters();
     } while (!this.#isEntryOpen && (this.#flushWaiters.length > 0 || this.#isDue));
   }
 
@@ -425,9 +425,9 @@ export class WriteQueue {
     }
   }
 
-  #releaseRoomWaiters(): void {
-    const waiters = this.#roomWaiters;
-    this.#roomWaiters = [];
+  #releaseNotFullWaiters(): void {
+    const waiters = this.#notFullWaiters;
+    this.#notFullWaiters = [];
     for (const resolve of waiters) resolve();
   }
 }

@@ -1,5 +1,5 @@
 /** The receivers of finished pages: one counts them, the other writes their bytes. */
-import { withRoom } from '../with-room.js';
+import { withCapacity } from '../with-capacity.js';
 import {
   ELEMENT_BYTES,
   PAGE_HEADER_BYTES,
@@ -124,7 +124,7 @@ export class PageWriter implements PageSink {
     this.pageCount += pages;
     const start = this.#usedBytes;
     this.#usedBytes += pages * PAGE_SIZE_BYTES;
-    this.#pages = withRoom(this.#pages, this.#usedBytes, start);
+    this.#pages = withCapacity(this.#pages, this.#usedBytes, start);
     this.#pages.fill(0, start + sizeBytes, this.#usedBytes);
     writePageHeader(this.#pages, start, { id, kind, count, overflow: pages - 1 });
     fill(this.#pages, start);

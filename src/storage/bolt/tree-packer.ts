@@ -1,10 +1,10 @@
 /**
  * Packs sorted pairs into the pages of a tree, from front to back. A leaf is finished when it is nearly
- * full, and a branch page is written after the last child for which it has room. Only one unfinished
+ * full, and a branch page is written after the last child for which it has space. Only one unfinished
  * page per level is kept in memory, however large the tree is.
  */
 import { knob } from '../../base/knob.js';
-import { withRoom } from '../with-room.js';
+import { withCapacity } from '../with-capacity.js';
 import { BoltWriteError } from './errors.js';
 import {
   ELEMENT_BYTES,
@@ -105,9 +105,9 @@ export class TreePacker {
    * page is empty: pairs a little larger than a page, or than half of one, would take twice their size.
    */
   #endsBefore(elementBytes: number): boolean {
-    const roomBytes = Math.ceil(this.#sizeBytes / PAGE_SIZE_BYTES) * PAGE_SIZE_BYTES;
-    const emptyBytes = roomBytes - this.#sizeBytes;
-    return elementBytes > emptyBytes && emptyBytes <= roomBytes * MAX_EMPTY_SHARE;
+    const capacityBytes = Math.ceil(this.#sizeBytes / PAGE_SIZE_BYTES) * PAGE_SIZE_BYTES;
+    const emptyBytes = capacityBytes - this.#sizeBytes;
+    return elementBytes > emptyBytes && emptyBytes <= capacityBytes * MAX_EMPTY_SHARE;
   }
 
   #check(key: Buffer, valueBytes: number): void {
@@ -129,7 +129,7 @@ export class TreePacker {
   #copy(key: Buffer, source: Buffer, start: number, end: number): void {
     const at = this.#dataBytes;
     this.#dataBytes = at + key.length + (end - start);
-    this.#data = withRoom(this.#data, this.#dataBytes, at);
+    this.#data = withCapacity(this.#data, this.#dataBytes, at);
     this.#data.set(key, at);
     source.copy(this.#data, at + key.length, start, end);
   }

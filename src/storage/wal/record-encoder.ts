@@ -133,7 +133,7 @@ export class RecordEncoder {
     this.#length = end + padding;
   }
 
-  /** Makes room for `sizeBytes` more by doubling the buffer. */
+  /** Makes space for `sizeBytes` more by doubling the buffer. */
   #reserve(sizeBytes: number): void {
     const needed = this.#length + sizeBytes;
     if (needed <= this.#buffer.length) return;

@@ -4,7 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { promised } from '../disk.js';
-import { roomIn } from '../free-bytes.js';
+import { freeSpaceIn } from '../free-bytes.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';
@@ -15,7 +15,7 @@ const ZEROS = Buffer.alloc(COPY_CHUNK_BYTES);
 
 /**
  * Repairs the last segment if it ends with an incomplete record: the file is copied to `<name>.broken`, if there is
- * room, and truncated after the last complete record. Resolves to whether anything was removed. If the damage was not
+ * free space, and truncated after the last complete record. Resolves to whether anything was removed. If the damage was not
  * caused by an interrupted write, throws WalCorruptError and leaves the files unchanged.
  */
 export async function repairWal(disk: Disk, directory: string, logger: Logger): Promise<boolean> {
@@ -53,7 +53,7 @@ async function keepCopy(
     for (const name of await disk.readDirectory(directory)) {
       if (name.endsWith(`.wal${COPY_SUFFIX}`)) await disk.remove(join(directory, name));
     }
-    if ((await roomIn(disk, directory, 'optional')) < (await disk.fileSizeBytes(path))) {
+    if ((await freeSpaceIn(disk, directory, 'optional')) < (await disk.fileSizeBytes(path))) {
       throw new Error('too little free space');
     }
     await copyFile(disk, path, copy);

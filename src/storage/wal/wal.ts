@@ -155,7 +155,7 @@ export class Wal {
    */
   append(hardState: HardState | undefined, entries: readonly Entry[], done: AppendCallback): void {
     if (this.#refuse(done)) return;
-    this.#checkRoom(entries);
+    this.#checkCapacity(entries);
     this.#marks.note(entries, this.#buffer);
     this.#buffer.addEntries(hardState, entries);
     this.#buffer.addCallback(done);
@@ -337,7 +337,7 @@ export class Wal {
   }
 
   /** If nothing is waiting, a single call is always accepted, however large it is. */
-  #checkRoom(entries: readonly Entry[]): void {
+  #checkCapacity(entries: readonly Entry[]): void {
     const pending = this.pendingBytes;
     if (pending === 0) return;
     let size = MAX_RECORD_OVERHEAD_BYTES;

@@ -332,14 +332,14 @@ export class Sender {
     if (message === undefined) return;
     const total = PREFIX_BYTES + message.length;
     const offset = stream.messageOffset;
-    const room = Math.min(this.#window, stream.sendWindow, this.#maxFrameBytes);
+    const capacity = Math.min(this.#window, stream.sendWindow, this.#maxFrameBytes);
     // Without a window, the stream becomes ready again with its next WINDOW_UPDATE.
-    if (room <= 0) return;
+    if (capacity <= 0) return;
     if (this.#needsCompression(stream, message) && stream.compression !== 'done') {
       if (stream.compression === undefined) this.#compress(stream, message);
       return;
     }
-    const length = Math.min(total - offset, room);
+    const length = Math.min(total - offset, capacity);
     if (this.#awaitsSupply(stream, length)) return;
     this.#window -= length;
     stream.sendWindow -= length;

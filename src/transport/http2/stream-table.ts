@@ -214,9 +214,9 @@ export class StreamTable implements StreamHost {
       stream.end(new EtcdError('RequestTooManyRequests'));
       return true;
     }
-    const hasRoom = this.#dependencies.sender.write(stream, message);
+    const hasCapacity = this.#dependencies.sender.write(stream, message);
     this.#dependencies.flushSoon();
-    return hasRoom;
+    return hasCapacity;
   }
 
   finish(stream: Stream, error: RpcError | null): void {

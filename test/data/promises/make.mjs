@@ -209,7 +209,7 @@ async function makeMigrating() {
   execFileSync('umount', [backend]);
 }
 
-/** The same member with room again, killed when its migration has written the filler of 8 MiB to a table. */
+/** The same member with free space again, killed when its migration has written the filler of 8 MiB to a table. */
 async function makeSeparating() {
   use('migrating');
   const backend = join(folder, 'running/member/backend');

@@ -204,7 +204,7 @@ describe('the inspector', () => {
       usage.children.map(({ name }) => name),
       ['/registry/pods/a/', '/registry/pods/b/'],
     );
-    // A key that was deleted takes room, too.
+    // A key that was deleted takes space, too.
     put(store, '/other', 'v');
     remove(store, '/other');
     const browsed = await store.inspector.browse({ ...EVERYTHING, descend: true, from: '' }, HERE);

@@ -22,7 +22,7 @@ import { EtcdClient } from '../../support/etcd-client.js';
 import { startMember } from '../../support/member.js';
 import { etcdVersion, programAt } from '../../support/programs.js';
 import { testDataPath } from '../../support/repository.js';
-import { type Expected, withoutFreeRoom } from './support.js';
+import { type Expected, withoutPreallocation } from './support.js';
 
 const PASSWORDS = new Map([
   ['root', 'of root'],
@@ -115,7 +115,7 @@ function save(dataDirectory: string, target: string): void {
     const saved = join(target, 'data-dir', 'member', directory);
     mkdirSync(saved, { recursive: true });
     for (const name of readdirSync(source).filter((file) => !file.endsWith('.tmp'))) {
-      const bytes = withoutFreeRoom(readFileSync(join(source, name)), directory);
+      const bytes = withoutPreallocation(readFileSync(join(source, name)), directory);
       writeFileSync(join(saved, `${name}.gz`), gzipSync(bytes, { level: 9 }));
     }
   }

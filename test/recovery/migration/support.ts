@@ -74,7 +74,8 @@ export function unpackRecorded(release: Recorded, dataDirectory: string): Expect
     for (const name of readdirSync(path)) {
       const file = join(path, name);
       const key = `${release}/${name}`;
-      const bytes = unpacked.get(key) ?? withoutFreeRoom(gunzipSync(readFileSync(file)), directory);
+      const bytes =
+        unpacked.get(key) ?? withoutPreallocation(gunzipSync(readFileSync(file)), directory);
       unpacked.set(key, bytes);
       writeFileSync(file.slice(0, -'.gz'.length), bytes);
       rmSync(file);
@@ -96,8 +97,8 @@ export function filesOf(directory: string): string[] {
 
 const BLOCK = Buffer.alloc(1 << 16);
 
-/** Without the room that etcd keeps free behind a segment's records: 64 MB take their time to be copied. */
-export function withoutFreeRoom(segment: Buffer, directory: string): Buffer {
+/** Without the space that etcd keeps free behind a segment's records: 64 MB take their time to be copied. */
+export function withoutPreallocation(segment: Buffer, directory: string): Buffer {
   if (directory !== 'wal') return segment;
   let end = segment.length;
   while (end > BLOCK.length && BLOCK.equals(segment.subarray(end - BLOCK.length, end))) {
@@ -114,7 +115,10 @@ export function copyData(source: string, target: string): void {
     mkdirSync(to, { recursive: true });
     for (const name of readdirSync(from)) {
       if (name.endsWith('.tmp')) continue;
-      writeFileSync(join(to, name), withoutFreeRoom(readFileSync(join(from, name)), directory));
+      writeFileSync(
+        join(to, name),
+        withoutPreallocation(readFileSync(join(from, name)), directory),
+      );
     }
   }
 }

@@ -55,7 +55,7 @@ test('who runs an interrupted restore again is told what to do with its log', as
   await assert.rejects(check(), /exists; if it is from the interrupted restore, empty it first$/);
 });
 
-test('a restored cluster does not wait for members of the old one to have room again', async (t) => {
+test('a restored cluster does not wait for members of the old one to have free space again', async (t) => {
   const directory = temporaryDirectory(t);
   const tools = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
   const alarmKeys = async (path: string, alarms: readonly bigint[] = []): Promise<bigint[]> => {

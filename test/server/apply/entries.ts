@@ -101,7 +101,7 @@ export const PRELUDE: readonly Command[] = [
   putOf('b', '1', { lease: 9n }),
   putOf('b', '2', { lease: 9n }),
   putOf('c', '1'),
-  // Where memory is short, it has no room for those before.
+  // Where memory is short, it has no space for those before.
   putOf('large', 'x'.repeat(1000)),
   request(RequestKind.authUserAdd, AuthUserAddRequest.encode({ name: 'root' })),
   request(RequestKind.authRoleAdd, AuthRoleAddRequest.encode({ name: 'root' })),

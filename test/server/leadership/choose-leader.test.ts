@@ -65,12 +65,17 @@ describe('a leader that must go', () => {
       choose([slow, { ...slow, walStallMs: 2000 }, slow], lastChance),
       '3: must go, forced',
     );
-    assert.equal(choose([{}, slow, { room: 1 }], lastChance), '3: must go');
+    assert.equal(choose([{}, slow, { freeSpace: 1 }], lastChance), '3: must go');
     assert.equal(choose([{}, { mayLead: false }, UNHEARD], lastChance), 'stays');
   });
 
-  it('prefers one that keeps up, has room, reaches all, has not failed, and has a priority', () => {
-    for (const worse of [{ intake: Intake.LAGGING }, { room: 1 }, { walStallMs: 300 }, OF_ETCD])
+  it('prefers one that keeps up, has free space, reaches all, has not failed, and has a priority', () => {
+    for (const worse of [
+      { intake: Intake.LAGGING },
+      { freeSpace: 1 },
+      { walStallMs: 300 },
+      OF_ETCD,
+    ])
       assert.equal(choose([{}, worse, {}], mustGo), '3: must go');
     const apart = [
       {},
@@ -105,7 +110,7 @@ describe('a leader whose disk hangs', () => {
   it('gives way to a member that waits for this disk, if that could store entries', () => {
     assert.equal(choose([HANGS, {}, STARVED]), '2: disk, forced');
     assert.equal(choose([HANGS, { intake: Intake.LAGGING }, STARVED]), '2: disk, forced');
-    assert.equal(choose([HANGS, {}, { ...STARVED, room: 0 }]), 'stays');
+    assert.equal(choose([HANGS, {}, { ...STARVED, freeSpace: 0 }]), 'stays');
     assert.equal(choose([HANGS, {}, { ...STARVED, wal: WalSpeed.UNTESTED }]), 'stays');
   });
 
@@ -131,7 +136,7 @@ describe('a link that passes nothing', () => {
   });
 
   it('moves nothing to a member that is worse in another way', () => {
-    for (const worse of [{ room: 1 }, { isBehind: true }, { walStallMs: 800 }, OF_ETCD])
+    for (const worse of [{ freeSpace: 1 }, { isBehind: true }, { walStallMs: 800 }, OF_ETCD])
       assert.equal(choose([{}, UNHEARD, worse]), 'stays');
   });
 
@@ -158,7 +163,7 @@ describe('a link that passes nothing', () => {
   });
 
   it('moves nothing for a member whose own disk fails, or for which it has moved', () => {
-    assert.equal(choose([{}, { ...STARVED, room: 0 }, {}]), 'stays');
+    assert.equal(choose([{}, { ...STARVED, freeSpace: 0 }, {}]), 'stays');
     assert.equal(choose([{}, { ...STARVED, ...HANGS }, {}]), 'stays');
     const lapses = { isWell: () => true, patienceMs: () => Infinity };
     assert.equal(choose([{}, UNHEARD, {}], { lapses }), 'stays');
@@ -178,7 +183,7 @@ describe('a link that passes nothing', () => {
 
 describe('free space and a priority', () => {
   it('move the leadership to a member that is as good otherwise', () => {
-    assert.equal(choose([{ room: 1 }, {}, {}], { betterOff: [3n] }), '3: space');
+    assert.equal(choose([{ freeSpace: 1 }, {}, {}], { betterOff: [3n] }), '3: space');
     assert.equal(choose([{ priority: 1 }, { priority: 2 }, { priority: 3 }]), '3: priority');
     assert.equal(choose([{ priority: 2 }, { priority: 2 }, {}]), 'stays');
   });

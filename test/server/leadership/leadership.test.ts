@@ -57,7 +57,7 @@ function createLeadership(
       tests: { ask: () => void raft.testCount++ },
       lapses: new Lapses(1000, clock),
       reads: { ready: () => raft.read },
-      room: { decision: { betterOff: [] } },
+      freeSpace: { decision: { betterOff: [] } },
       queries: { testLink: () => assert.fail('nobody has a priority') },
     },
   );

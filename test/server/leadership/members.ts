@@ -16,7 +16,7 @@ export const well = (
   isReported: true,
   mayLead: true,
   wal: WalSpeed.QUICK,
-  room: 2,
+  freeSpace: 2,
   logTerm: 1,
   logIndex: 10,
   connected: [...others],

@@ -107,7 +107,7 @@ class GroupMember {
         health: { members, lacksReports: true },
         tests: { ask() {} },
         lapses: new Lapses(ELECTION_TICKS * TICK_MS, clock),
-        room: { decision: { betterOff: [] } },
+        freeSpace: { decision: { betterOff: [] } },
         reads: { ready: async () => {} },
         queries: { testLink: () => Promise.reject(new Error('nobody has a priority')) },
       },

@@ -81,7 +81,7 @@ test('nobody is removed while a needed member has only just come back', async ()
   await assertRefused(cluster, /steadily connected/);
 });
 
-test('nobody is removed if there is no room for a learner', async () => {
+test('nobody is removed if the cluster has its limit of learners', async () => {
   const cluster = await withoutC();
   const changes = cluster.a.server?.membershipChanges ?? assert.fail();
   await cluster.settle(changes.add(['http://reader:2380'], true));

@@ -19,7 +19,7 @@ test('a follower with much memory, whose disk hangs, takes a limited number of s
     appends: { isBlocked: false },
     applies,
     durable: { index: 0 },
-    room: undefined,
+    freeSpace: undefined,
     unapplied: new UnappliedBytes(() => 0),
   });
   for (let index = 0; index < 20_000; index++) {

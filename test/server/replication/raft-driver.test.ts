@@ -23,8 +23,8 @@ import { temporaryDirectory } from '../../support/directories.js';
 import { useLimits } from '../../support/limits.js';
 import { turns, until } from '../../support/wait.js';
 
-/** A backend that has room when the test says so. */
-class Room {
+/** A backend that takes entries when the test says so. */
+class GatedBackend {
   isFull = false;
   #release = (): void => {};
 
@@ -57,18 +57,21 @@ async function createDriver(
     { id: 1n, electionTicks: 10, heartbeatTicks: 1, appliedIndex: 0, asyncStorageWrites: true },
     { storage, random: systemRandom, logger: silentLogger },
   );
-  const backend = new Room();
-  const room = {
+  const backend = new GatedBackend();
+  const freeSpace = {
     isFree: true,
     taken: [] as number[],
     takes(entries: readonly Entry[]): boolean {
-      if (room.isFree) room.taken.push(...entries.map(({ index }) => index));
-      return room.isFree;
+      if (freeSpace.isFree) freeSpace.taken.push(...entries.map(({ index }) => index));
+      return freeSpace.isFree;
     },
   };
   const paused = new Set<bigint>();
   cleanup.after(useLimits({ 'append-gate.MAX_UNAPPLIED_BYTES': 10_000 }));
-  const driver = new RaftDriver({ tickMs: 10 }, { node, storage, wal, backend, room, ...tools });
+  const driver = new RaftDriver(
+    { tickMs: 10 },
+    { node, storage, wal, backend, freeSpace, ...tools },
+  );
   const applied: string[] = [];
   const sent: Message[] = [];
   driver.attach({
@@ -92,7 +95,7 @@ async function createDriver(
     await driver.stop();
     await wal.close();
   });
-  return { node, driver, wal, backend, room, paused, applied, sent };
+  return { node, driver, wal, backend, freeSpace, paused, applied, sent };
 }
 
 /** A member alone, which leads. */
@@ -319,13 +322,13 @@ test('the same limit holds while a snapshot is loaded', async (context) => {
 });
 
 test('a follower without disk space falls behind, and continues at a tick', async (context) => {
-  const { append, driver, room } = await startSlowFollower(context);
+  const { append, driver, freeSpace } = await startSlowFollower(context);
   for (const index of [2, 2, 9]) await append(index, 1);
-  room.isFree = false;
+  freeSpace.isFree = false;
   for (const index of [3, 3, 4]) await append(index);
   assert.deepEqual([driver.lastIndex, driver.committedIndex], [2, 2]);
-  room.isFree = true;
+  freeSpace.isFree = true;
   driver.advanceTicks(1);
   await until(() => driver.durable.index === 4);
-  assert.deepEqual(room.taken, [2, 3, 4]);
+  assert.deepEqual(freeSpace.taken, [2, 3, 4]);
 });

@@ -55,7 +55,7 @@ async function createSender(test: TestContext) {
   const member = {
     matchIndex: 5,
     activeSinceMs: 0 as number | undefined,
-    roomBytes: Infinity,
+    freeBytes: Infinity,
     isLinkBroken: false,
     refusesConnections: false,
   };
@@ -83,7 +83,7 @@ async function createSender(test: TestContext) {
         sendSnapshot: (snapshot) => void sent.push(snapshot),
         activeSinceMs: () => member.activeSinceMs,
       },
-      roomOf: () => member.roomBytes,
+      freeSpaceOf: () => member.freeBytes,
       reportSnapshot: (id, succeeded) => void reports.push(`${id} ${succeeded}`),
     },
   );
@@ -249,8 +249,8 @@ describe('a snapshot on its way out', () => {
     assert.equal(await pauseSeconds({ activeSinceMs: undefined }, { activeSinceMs: 1 }), 4);
     assert.equal(await pauseSeconds({ activeSinceMs: 2 }), 1, 'it was back before the failure');
     assert.equal(await pauseSeconds(), 64, 'each connection ends only one pause');
-    assert.equal(await pauseSeconds({ roomBytes: 0 }, { activeSinceMs: 3 }), 120);
-    assert.equal(await pauseSeconds({}, { roomBytes: Infinity }), 4);
+    assert.equal(await pauseSeconds({ freeBytes: 0 }, { activeSinceMs: 3 }), 120);
+    assert.equal(await pauseSeconds({}, { freeBytes: Infinity }), 4);
     assert.equal(await pauseSeconds({ isLinkBroken: true }, { isLinkBroken: false }), 4);
     member.isLinkBroken = true;
     assert.equal(await pauseSeconds({ isLinkBroken: false }), 1);

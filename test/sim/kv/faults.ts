@@ -24,7 +24,7 @@ const SNAPSHOT_WAIT_MS = 1000;
 /** Some requests of clients arrive in this time. */
 const SETTLE_MS = 200;
 /** A member measures its disk once in a second. */
-const NO_ROOM_MS = 1500;
+const NO_SPACE_MS = 1500;
 
 export const KV_FAULTS = {
   'it ends while it applies a large entry': {
@@ -103,12 +103,12 @@ export const KV_FAULTS = {
     },
   },
   // It then frees what it can, and weighs each write before it takes it.
-  'its disk has no room to spare': {
+  'its disk has no free space to spare': {
     weight: 0,
     async strike({ disk }, { scheduler }, dice) {
       disk.freeBytes =
         LEAVES_FREE_BYTES[dice.oneOf(['put', 'deletion'] as const)] + dice.between(1, 20_000);
-      await scheduler.sleep(NO_ROOM_MS);
+      await scheduler.sleep(NO_SPACE_MS);
       disk.freeBytes = 1e12;
     },
   },
@@ -151,7 +151,7 @@ export function kvWeights({
     'its store loses a record that a client then reads': readsFromDisk ? 120 : 0,
     'it ends while it applies a large entry': scenario.limits?.['change.KEYS_PER_TURN'] ? 200 : 0,
     'its memory is used up until it raises an alarm': 30,
-    'its disk has no room to spare': 35,
+    'its disk has no free space to spare': 35,
     'a downgrade begins, and is cancelled': 40,
   };
 }

@@ -2,12 +2,12 @@
 import { RequestKind } from '../../../src/proto/internal-request.js';
 import { Proposals } from '../../../src/server/replication/proposals.js';
 import { ServiceState } from '../../../src/server/service-state.js';
-import { DiskRoom } from '../../../src/server/space/disk-room.js';
+import { FreeSpace } from '../../../src/server/space/free-space.js';
 import { Backend } from '../../../src/storage/backend/index.js';
 import { AHEAD_OF_DISKS, CUTS, FULL_DISKS } from '../themes.js';
 import { instead, type PlantedBug } from './plant.js';
 
-const { takeRefusal } = DiskRoom.prototype;
+const { takeRefusal } = FreeSpace.prototype;
 const { report } = ServiceState.prototype;
 const { submit, termApplied } = Proposals.prototype;
 
@@ -24,8 +24,8 @@ export const SERVES_AT_ONCE = instead(Proposals.prototype, 'submit', {
 
 export const SERVICE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member leaves service for entries that nobody has committed': {
-    plant: instead(DiskRoom.prototype, 'takeRefusal', {
-      value(this: DiskRoom, _: number, lastIndex: number) {
+    plant: instead(FreeSpace.prototype, 'takeRefusal', {
+      value(this: FreeSpace, _: number, lastIndex: number) {
         return takeRefusal.call(this, Number.MAX_SAFE_INTEGER, lastIndex);
       },
     }),

@@ -9,7 +9,7 @@ import {
 import type { Call, Election, Look, Observations } from './scene.js';
 
 const MOST_MOVES = 2;
-/** Writes resume within this time. It leaves room for two moves, and for the timeouts of streams before each. */
+/** Writes resume within this time. It leaves time for two moves, and for the timeouts of streams before each. */
 const RESUME_MS = 30_000;
 /** Writes go on if one succeeds in each such period. */
 const LONGEST_GAP_MS = 10_000;

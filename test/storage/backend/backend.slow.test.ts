@@ -226,7 +226,7 @@ async function viewProblem(backend: Backend): Promise<string | undefined> {
 }
 
 describe('back-pressure', () => {
-  it('tells when too much is unflushed and when there is room again', async (test) => {
+  it('tells when too much is unflushed and when there is space again', async (test) => {
     const { backend } = await openStore(test, { maxUnflushedBytes: 10_000 });
     assert.equal(backend.isFull, false);
     await backend.whenNotFull();

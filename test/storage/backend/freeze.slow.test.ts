@@ -29,8 +29,8 @@ function openAt(path: string, disk: Disk = nodeDisk): Promise<Backend> {
   return Backend.open({ path }, { clock: systemClock, logger: silentLogger, disk });
 }
 
-/** A disk with that much room, or as much as there is. */
-class RoomyDisk {
+/** A disk with that much free space, or as much as there is. */
+class DiskWithSpace {
   readonly disk: Disk;
   #stateTaken = (): void => {};
 
@@ -124,8 +124,8 @@ describe('a frozen state', () => {
     const property = fc.property(
       fc.array(fc.array(operation, { maxLength: 25 }), { minLength: 2, maxLength: 5 }),
       async (phases) => {
-        const room = new RoomyDisk();
-        const backend = await openAt(join(directory, String(runs++)), room.disk);
+        const freeSpace = new DiskWithSpace();
+        const backend = await openAt(join(directory, String(runs++)), freeSpace.disk);
         const taken: { frozen: FrozenState; expected: Content }[] = [];
         for (const [phase, operations] of phases.entries()) {
           for (const { bucket, key, valueBytes, isDelete, rewrites } of operations) {
@@ -136,7 +136,7 @@ describe('a frozen state', () => {
           }
           backend.closeEntry(phase + 1, 1);
           const expected = scannedContent(backend);
-          const { freezing } = await room.freeze(backend);
+          const { freezing } = await freeSpace.freeze(backend);
           // While the state is still on its way into tables.
           backend.put('meta', Buffer.from('key 1'), Buffer.from(`after ${phase}`));
           backend.delete('lease', Buffer.from('key 2'));
@@ -180,12 +180,12 @@ describe('a frozen state', () => {
   it('may be taken several times at once, and in each run of a store', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
     for (let life = 0; life < 3; life++) {
-      const room = new RoomyDisk();
-      const backend = await openAt(path, room.disk);
+      const freeSpace = new DiskWithSpace();
+      const backend = await openAt(path, freeSpace.disk);
       const freezing: Promise<FrozenState>[] = [];
       for (let time = 1; time <= 4; time++) {
         await fill(backend, life * 4 + time - 1, life * 4 + time);
-        freezing.push((await room.freeze(backend)).freezing);
+        freezing.push((await freeSpace.freeze(backend)).freezing);
       }
       for (const [time, frozen] of (await Promise.all(freezing)).entries()) {
         const index = life * 4 + time + 1;
@@ -256,7 +256,7 @@ it('on a full disk, tables of interrupted merges are removed before LevelDB writ
   const garbage = join(path, '999999.ldb');
   writeFileSync(garbage, 'a table that is not complete');
   const removed: string[] = [];
-  const { disk } = new RoomyDisk(1 << 20);
+  const { disk } = new DiskWithSpace(1 << 20);
   const remove = (name: string): Promise<void> => {
     removed.push(name);
     return nodeDisk.remove(name);
@@ -309,7 +309,7 @@ async function keysInTwoTables(path: string): Promise<string[]> {
 describe('on a disk that is almost full a frozen state', () => {
   it('writes nothing, and shows the same', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
-    const backend = await openAt(path, new RoomyDisk(15 << 20).disk);
+    const backend = await openAt(path, new DiskWithSpace(15 << 20).disk);
     test.after(() => backend.close());
     await fill(backend, 0, 5000);
     await backend.writeTables();
@@ -329,7 +329,7 @@ describe('on a disk that is almost full a frozen state', () => {
 
   it('ends with the store', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
-    const backend = await openAt(path, new RoomyDisk(4096).disk);
+    const backend = await openAt(path, new DiskWithSpace(4096).disk);
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();
     const walk = frozen.visit('key', () => {});
@@ -340,10 +340,10 @@ describe('on a disk that is almost full a frozen state', () => {
     }, BackendClosedError);
   });
 
-  const unknownRoom = { ...nodeDisk, freeBytes: () => Promise.reject(new Error('ENOSYS')) };
+  const unknownSpace = { ...nodeDisk, freeBytes: () => Promise.reject(new Error('ENOSYS')) };
   const withTables = {
-    'once there is room for them': new RoomyDisk(16 << 20).disk,
-    'where the system does not tell the room': unknownRoom,
+    'once there is space for them': new DiskWithSpace(16 << 20).disk,
+    'where the system does not tell the free space': unknownSpace,
   };
   for (const [where, disk] of Object.entries(withTables)) {
     it(`is read from tables ${where}`, async (test) => {

@@ -182,8 +182,8 @@ function appendDeadTables(path: string, blocks: number): void {
   const key = Buffer.from([9, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
   const dead = Buffer.concat([Buffer.from([7, 2, 127, 1]), key, key, Buffer.from([6, 2, 127])]);
   // Fields that change nothing make each edit fill its block.
-  const fill = (roomBytes: number): Buffer => {
-    const rest = roomBytes - 7 - dead.length;
+  const fill = (capacityBytes: number): Buffer => {
+    const rest = capacityBytes - 7 - dead.length;
     const odd = rest % 2 === 1 ? [9, 0x80, 0] : [];
     const even = Buffer.alloc(rest - odd.length, Buffer.from([9, 0]));
     return logFileOf(Buffer.concat([dead, Buffer.from(odd), even]));

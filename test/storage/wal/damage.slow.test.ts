@@ -212,7 +212,7 @@ describe('repair', () => {
     });
   }
 
-  it('needs no room for the copy', async () => {
+  it('needs no free space for the copy', async () => {
     const log = await writeLog();
     const disk = new (class extends MemoryDisk {
       override async open(...[path, mode]: Parameters<MemoryDisk['open']>) {

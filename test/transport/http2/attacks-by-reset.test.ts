@@ -75,7 +75,7 @@ describe('rapid reset', () => {
   );
 
   isSentAway(
-    'messages for which there is no room',
+    'messages for which there is no space',
     // Clients cannot foresee these refusals, so they count less than resets, but they count.
     {
       limits: { ...limits, idleFrameBurst: 50, idleFramesPerSecond: 1, maxPartialMessageBytes: 10 },

@@ -281,7 +281,7 @@ describe('memory', () => {
     await service.witness.until(() => service.witness.messages.length === 1500);
   });
 
-  const leavesRoom = async (context: TestContext, path: string): Promise<void> => {
+  const leavesCapacity = async (context: TestContext, path: string): Promise<void> => {
     const large = requestWith({ ':path': path });
     const { client: reader, service } = await open(context, {
       limits: { maxMemoryBytes: 10_000_000 },
@@ -315,11 +315,11 @@ describe('memory', () => {
     await reader.sync();
   };
 
-  it('many clients that do not read leave room for whoever does', (context) =>
-    leavesRoom(context, '/test.Echo/Large'));
+  it('many clients that do not read leave space for whoever does', (context) =>
+    leavesCapacity(context, '/test.Echo/Large'));
 
   it('so they do if all was asked for before the first answer was made', (context) =>
-    leavesRoom(context, '/test.Echo/LateLarge'));
+    leavesCapacity(context, '/test.Echo/LateLarge'));
 
   it('a client that does not read is not heard either', async (context) => {
     const { client, service } = await open(context);

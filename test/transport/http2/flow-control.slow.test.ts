@@ -157,7 +157,7 @@ describe('responses within the client’s windows (RFC 9113 §5.2, §6.9)', () =
 });
 
 describe('back-pressure', () => {
-  it('a handler that outruns its client is told to wait, and called when there is room', async (context) => {
+  it('a handler that outruns its client is told to wait, and called when there is space', async (context) => {
     const { client, service } = await open(context, setting(INITIAL_WINDOW_SIZE, 50_000), {
       limits: { streamQueueBytes: 10_000 },
     });

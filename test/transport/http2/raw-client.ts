@@ -205,7 +205,7 @@ export class RawClient {
 
   /** Waits until the server's windows allow so many more bytes on a stream, and takes them. */
   async windowsFor(streamId: number, bytes: number): Promise<void> {
-    const room = (id: number): number => {
+    const capacity = (id: number): number => {
       const updates = this.received.filter(
         (f) => f.type === FrameType.windowUpdate && f.streamId === id,
       );
@@ -215,8 +215,8 @@ export class RawClient {
     const isOver = (): boolean =>
       this.received.some((f) => f.streamId === streamId && endsStream(f));
     await this.until(
-      () => isOver() || Math.min(room(0), room(streamId)) >= bytes,
-      'room in the windows',
+      () => isOver() || Math.min(capacity(0), capacity(streamId)) >= bytes,
+      'space in the windows',
     );
     for (const id of [0, streamId]) this.#sent.set(id, (this.#sent.get(id) ?? 0) + bytes);
   }

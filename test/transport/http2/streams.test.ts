@@ -201,7 +201,7 @@ describe('§5.1.2 stream concurrency', () => {
     client.call(3, 'x', LATE);
     assert.equal((await client.reply(3)).resetCode, ErrorCode.refusedStream);
     service.witness.late[0]?.(Buffer.from('nobody listens'));
-    // Its answer makes room for one call, not for two.
+    // Its answer makes space for one call, not for two.
     client.call(5, 'x', LATE);
     client.call(7, 'x', LATE);
     assert.equal((await client.reply(7)).resetCode, ErrorCode.refusedStream);
@@ -272,7 +272,7 @@ describe('§6 frame definitions', () => {
   });
 
   endsConnection(
-    '§6.2 padding that leaves no room for the priority',
+    '§6.2 padding that leaves no space for the priority',
     ErrorCode.protocolError,
     (client) => {
       const flags = Flag.endHeaders | Flag.padded | Flag.priority;

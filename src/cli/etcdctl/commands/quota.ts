@@ -147,7 +147,7 @@ async function checkIsKvorum(session: Session, connection: Connection): Promise<
 }
 
 /** Members would ignore a further quota, or another one in its place. */
-async function checkIsRoomFor(
+async function checkCapacityFor(
   session: Session,
   connection: Connection,
   { rules, name }: Tenant,
@@ -176,7 +176,7 @@ const set: Command = {
     const connection = await session.connect();
     await checkIsKvorum(session, connection);
     if (tenant.rules === ROLE_RULES) await checkRoleWrites(session, connection, tenant.name);
-    await checkIsRoomFor(session, connection, tenant);
+    await checkCapacityFor(session, connection, tenant);
     const key = tenant.rules + tenant.name;
     const request = { key: bytesOfText(key), value: bytesOfText(formatRule(rule)) };
     const response = await connection.unary(KV.methods.put, request, session.commandTimeoutMs);

@@ -2,7 +2,7 @@ import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { asError } from '../../../base/errors.js';
 import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
 import { syncFile } from '../../../storage/disk.js';
-import { withRoom } from '../../../storage/with-room.js';
+import { withCapacity } from '../../../storage/with-capacity.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -41,7 +41,7 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
     {},
     timeoutMs,
   )) {
-    buffer = withRoom(buffer, waitingBytes + message.blob.length, waitingBytes);
+    buffer = withCapacity(buffer, waitingBytes + message.blob.length, waitingBytes);
     buffer.set(message.blob, waitingBytes);
     waitingBytes += message.blob.length;
     if (waitingBytes >= WRITE_BYTES) {

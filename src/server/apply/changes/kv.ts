@@ -49,7 +49,7 @@ export function checkLease({ lessor }: Pick<ApplyContext, 'lessor'>, { lease }: 
 
 /** @throws EtcdError LeaseNotFound, KeyNotFound */
 export function decidePut(context: ApplyContext, request: PutRequest): Change {
-  const exceedsQuota = !context.quota.hasRoomFor(putCost(request));
+  const exceedsQuota = !context.quota.hasSpaceFor(putCost(request));
   const key = latin1Of(request.key);
   return new PutChange(context, request, key, putContent(context, request, key), exceedsQuota);
 }

@@ -16,7 +16,7 @@ export function decideLeaseGrant(context: ApplyContext, request: LeaseGrantReque
   lessor.checkGrant(id, ttl);
   let ttlSeconds = 0;
   return {
-    exceedsQuota: !quota.hasRoomFor(leaseGrantCost),
+    exceedsQuota: !quota.hasSpaceFor(leaseGrantCost),
     commit() {
       ttlSeconds = lessor.grant(id, ttl).ttlSeconds;
       return undefined;

@@ -32,7 +32,7 @@ function planTxn(context: ApplyContext, request: TxnRequest, path: TxnPath): Cha
   const plan = new TxnPlan(context);
   const trace = plan.add(request, path);
   return {
-    exceedsQuota: !quota.hasRoomFor(txnCost(request)),
+    exceedsQuota: !quota.hasSpaceFor(txnCost(request)),
     commit: () => commitWrites(context, plan.writes),
     answer: () => answerTxn(store, request, trace, before),
   };

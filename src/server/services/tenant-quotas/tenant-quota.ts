@@ -59,7 +59,7 @@ export class TenantQuota implements WatchSink {
   }
 
   /** Always true until the keys are counted. */
-  hasRoomFor(bytes: number): boolean {
+  hasSpaceFor(bytes: number): boolean {
     return bytes <= 0 || (this.#usedBytes ?? 0) + bytes <= this.rule.maxBytes;
   }
 

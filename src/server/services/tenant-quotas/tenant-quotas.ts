@@ -128,11 +128,11 @@ export class TenantQuotas {
     for (const quota of quotas) {
       if (!quota.hasWritesLeft) throw this.#refusal('RequestTooManyRequests');
       sizes ??= costBy(sizeOfPut);
-      if (quota.hasRoomFor(sizes.get(quota) ?? 0)) continue;
+      if (quota.hasSpaceFor(sizes.get(quota) ?? 0)) continue;
       // Near the limit, subtract the size of replaced values, so that a tenant without free space can still
       // change its keys.
       growths ??= costBy(this.#growthOfPut);
-      if (!quota.hasRoomFor(growths.get(quota) ?? 0)) throw this.#refusal('NoSpace');
+      if (!quota.hasSpaceFor(growths.get(quota) ?? 0)) throw this.#refusal('NoSpace');
     }
   }
 

@@ -233,7 +233,7 @@ class DryRunDatabase implements Database {
     return 0;
   }
 
-  async roomFor(): Promise<number> {
+  async freeSpaceFor(): Promise<number> {
     return Number.POSITIVE_INFINITY;
   }
 

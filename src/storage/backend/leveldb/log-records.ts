@@ -90,14 +90,14 @@ function readFragment(bytes: Uint8Array, offset: number, blockLeft: number): Fra
 
 /** A log file with one record. */
 export function logFileOf(record: Buffer): Buffer {
-  const room = BLOCK_BYTES - HEADER_BYTES;
+  const capacity = BLOCK_BYTES - HEADER_BYTES;
   const fragments: Buffer[] = [];
-  for (let start = 0; start < record.length; start += room) {
+  for (let start = 0; start < record.length; start += capacity) {
     const fragment = Buffer.concat([
       Buffer.alloc(HEADER_BYTES),
-      record.subarray(start, start + room),
+      record.subarray(start, start + capacity),
     ]);
-    const [first, later] = start + room >= record.length ? [FULL, LAST] : [FIRST, MIDDLE];
+    const [first, later] = start + capacity >= record.length ? [FULL, LAST] : [FIRST, MIDDLE];
     fragment.writeUInt16LE(fragment.length - HEADER_BYTES, 4);
     fragment[HEADER_BYTES - 1] = start === 0 ? first : later;
     fragment.writeUInt32LE(maskedChecksum(fragment, HEADER_BYTES - 1, fragment.length));

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { withRoom } from '../../with-room.js';
+import { withCapacity } from '../../with-capacity.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
 import type { TableFile, TableSource } from './manifest.js';
 import { BlockEntries } from './table-block.js';
@@ -105,7 +105,7 @@ export class TableCursor {
   #readAhead(): void {
     const piece = this.#table?.pieces[this.#nextPiece++];
     if (this.#table === undefined || piece === undefined) return;
-    this.#spareChunk = withRoom(this.#spareChunk, piece.sizeBytes);
+    this.#spareChunk = withCapacity(this.#spareChunk, piece.sizeBytes);
     const reading = this.#table.read(piece, this.#spareChunk).then(() => piece);
     // Prevent an unhandled rejection: the promise is awaited only when the current piece is finished.
     reading.catch(() => {});

@@ -1,6 +1,6 @@
 /** Ends a migration in place that has reached format 3. No revision is copied, and a kill can come at any point. */
 import { BUCKET_PREFIXES, FORMAT_KEY, LIVE_KEY, localKey } from '../buckets.js';
-import { assertRoom } from '../defragment.js';
+import { assertSpace } from '../defragment.js';
 import { BackendCorruptError, RecordDamagedError } from '../errors.js';
 import type { StoreRange } from '../key-value-store.js';
 import { BEYOND_LAST_KEY, FIRST_KEY } from '../level-store.js';
@@ -8,7 +8,7 @@ import { encodeNumber } from '../numbers.js';
 import { decodePurges, PURGES_KEY, type PurgeTraces } from '../purges.js';
 import { HEADER_BYTES, RecordChecksums } from '../record-checksum.js';
 import { prefixedRange } from '../scan.js';
-import { hadRoom } from '../space.js';
+import { hadSpace } from '../space.js';
 import type { SplitDatabase } from '../split-database.js';
 import { BARE_FROM_KEY, OldStoreError } from './layout.js';
 
@@ -71,7 +71,7 @@ export async function removeOldMetadata(database: SplitDatabase): Promise<void> 
         lastKey.compare(side.gte) >= 0 &&
         !(firstKey.equals(FORMAT_KEY) && lastKey.equals(FORMAT_KEY)),
     );
-    if (!isInTables || !(await hadRoom(assertRoom(revisions, side)))) continue;
+    if (!isInTables || !(await hadSpace(assertSpace(revisions, side)))) continue;
     let hasDeleted = false;
     const view = revisions.view(side);
     try {

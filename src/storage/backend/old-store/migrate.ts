@@ -13,7 +13,7 @@
 import { dirname, join } from 'node:path';
 import { causesOf, isNoSpace } from '../../../base/errors.js';
 import type { Disk } from '../../disk.js';
-import { roomIn } from '../../free-bytes.js';
+import { freeSpaceIn } from '../../free-bytes.js';
 import { makeDurableDirectory } from '../../make-directory.js';
 import { LEAVES_FREE_BYTES } from '../../space-budget.js';
 import type { BucketName } from '../buckets.js';
@@ -65,7 +65,7 @@ export async function migrate(path: string, dependencies: MigrationDependencies)
       { cause },
     );
   };
-  if ((await roomIn(disk, dirname(path), 'rescue')) < copyBytes) throw refusal();
+  if ((await freeSpaceIn(disk, dirname(path), 'rescue')) < copyBytes) throw refusal();
   if (copyBytes > 0) {
     logger.warn(
       `migrating the store to data format ${DATA_FORMAT}: from now on, versions before ${FIRST_VERSION} refuse it, and there is no way back`,

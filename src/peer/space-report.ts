@@ -2,17 +2,17 @@
 import { PeerRequestError } from './errors.js';
 import { objectFields, parseJson } from './json.js';
 
-/** `ample`: it has room. `tight`: its puts may have to wait. `full`: it has only its reserve. */
+/** `ample`: it has plenty of free space. `tight`: its puts may have to wait. `full`: it has only its reserve. */
 const STATES = ['ample', 'tight', 'full'] as const;
-export type RoomState = (typeof STATES)[number];
+export type SpaceState = (typeof STATES)[number];
 
-export interface RoomReport {
-  readonly state: RoomState;
+export interface SpaceReport {
+  readonly state: SpaceState;
   readonly appliedIndex: number;
-  /** The largest snapshot that it has room for. */
+  /** The largest snapshot that it has free space for. */
   readonly snapshotBytes: number;
   readonly isOutOfService: boolean;
-  /** It is out of service, but not for lack of room. */
+  /** It is out of service, but not for lack of space. */
   readonly isSlow: boolean;
   /** The cause for which it is out of service. */
   readonly cause?: string | undefined;
@@ -22,11 +22,11 @@ export interface RoomReport {
   readonly asksToWait: boolean;
 }
 
-/** The query of an asker whose own report concerns members with room, too. */
+/** The query of an asker whose own report concerns members with free space, too. */
 export const ASK_BACK = '?ask-back';
 
 /** @throws PeerRequestError */
-export function decodeRoomReport(text: string): RoomReport {
+export function decodeSpaceReport(text: string): SpaceReport {
   const fields = objectFields(parseJson(text));
   const state = STATES.find((each) => each === fields.get('state'));
   const appliedIndex = fields.get('appliedIndex');

@@ -1,17 +1,17 @@
 import { type Entry, EntryType } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
-import { ROOM_STEP_BYTES, spaceIn } from '../../storage/free-bytes.js';
-import { allowanceOf, roomFor, UNLIMITED, type Work } from '../../storage/space-budget.js';
+import { SPACE_STEP_BYTES, spaceIn } from '../../storage/free-bytes.js';
+import { allowanceOf, freeSpaceFor, UNLIMITED, type Work } from '../../storage/space-budget.js';
 import type { Wal } from '../../storage/wal/index.js';
-import type { AppendRoom } from '../replication/append-gate.js';
+import type { AppendSpace } from '../replication/append-gate.js';
 import { type Cost, type CostSource, costOf, plainBytesOf } from './entry-cost.js';
 import { FIRST_DECISION, type SpaceDecision } from './space-state.js';
 
 const requestOf = ({ type, data }: Entry): Uint8Array =>
   type === EntryType.normal ? data : new Uint8Array(0);
 
-export interface DiskRoomDependencies extends CostSource {
+export interface FreeSpaceDependencies extends CostSource {
   readonly disk: Disk;
   readonly wal: Pick<Wal, 'sizeBytes'>;
   readonly backend: Backend;
@@ -24,12 +24,12 @@ export interface DiskRoomDependencies extends CostSource {
  * A member's account of its disks: the free space at the last measurement, less what it has promised to entries
  * that are not in the store yet. It does not know whether WAL and store share a disk, so the fuller one counts.
  */
-export class DiskRoom implements AppendRoom {
+export class FreeSpace implements AppendSpace {
   /** Called when a new measurement is due. */
   onStale: () => void = () => {};
   /** What the budget allows the WAL. */
   walAllowanceBytes = Infinity;
-  readonly #dependencies: DiskRoomDependencies;
+  readonly #dependencies: FreeSpaceDependencies;
   #decision = FIRST_DECISION;
   /**
    * What was too large for the disk: the leader's last append or snapshot. The next field has the largest waiting
@@ -50,7 +50,7 @@ export class DiskRoom implements AppendRoom {
   /** A waiting append is offered again and again. */
   #priced: { readonly last: Entry | undefined; readonly cost: Cost } | undefined;
 
-  constructor(dependencies: DiskRoomDependencies) {
+  constructor(dependencies: FreeSpaceDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -66,7 +66,7 @@ export class DiskRoom implements AppendRoom {
     space.isNeededBack = decision.isNeededBack;
   }
 
-  /** How much more room is needed. A refused snapshot has no known size, so it asks for all space that can be freed. */
+  /** How much more space is needed. A refused snapshot has no known size, so it asks for all space that can be freed. */
   wantedBytes(isLeader: boolean): number {
     if (isLeader) this.#refused = 0;
     if (this.#refused === 'snapshot') return Number.MAX_SAFE_INTEGER;
@@ -102,14 +102,17 @@ export class DiskRoom implements AppendRoom {
     ]);
     const olderBytes = this.#promises.reduce((sum, each) => sum + each.sizeBytes, unflushedBytes);
     space.promisedBytes = olderBytes + this.#recentBytes;
-    const walRoomBytes = roomFor('optional', this.#walSpace, backend.knownSizeBytes);
-    this.walAllowanceBytes = allowanceOf(wal.sizeBytes, walRoomBytes - space.wantedBytes);
+    const walFreeBytes = freeSpaceFor('optional', this.#walSpace, backend.knownSizeBytes);
+    this.walAllowanceBytes = allowanceOf(wal.sizeBytes, walFreeBytes - space.wantedBytes);
   }
 
-  /** The room for this work at the last measurement. */
+  /** The free space for this work at the last measurement. */
   measuredFor(work: Work): number {
     const size = this.#dependencies.backend.knownSizeBytes;
-    return Math.min(roomFor(work, this.#storeSpace, size), roomFor(work, this.#walSpace, size));
+    return Math.min(
+      freeSpaceFor(work, this.#storeSpace, size),
+      freeSpaceFor(work, this.#walSpace, size),
+    );
   }
 
   /** What is left of that. The reserve of puts includes the running rewrite. */
@@ -120,17 +123,17 @@ export class DiskRoom implements AppendRoom {
     return this.measuredFor(work) - promisedBytes - rewritingBytes;
   }
 
-  /** Whether the disk would have room if the WAL gave up its old files. Disks of one size count as one. */
+  /** Whether the disk would have free space if the WAL gave up its old files. Disks of one size count as one. */
   get isAmple(): boolean {
     const walBytes = this.#dependencies.wal.sizeBytes;
     const isShared = this.#storeSpace.sizeBytes === this.#walSpace.sizeBytes;
     return this.measuredFor('besideReader') + (isShared ? walBytes : 0) >= 0;
   }
 
-  /** Entries are not decoded while the disk has room even for the deletion of every key. */
+  /** Entries are not decoded while the disk has free space even for the deletion of every key. */
   sizeOf(entries: readonly Uint8Array[]): number {
-    const isRoomy = this.leftFor('besideReader') > this.#dependencies.backend.liveBytes;
-    return isRoomy ? plainBytesOf(entries) : this.costOf(entries).sizeBytes;
+    const isAmple = this.leftFor('besideReader') > this.#dependencies.backend.liveBytes;
+    return isAmple ? plainBytesOf(entries) : this.costOf(entries).sizeBytes;
   }
 
   costOf(entries: readonly Uint8Array[]): Cost {
@@ -141,7 +144,7 @@ export class DiskRoom implements AppendRoom {
   promise(sizeBytes: number): void {
     this.#recentBytes += sizeBytes;
     this.#dependencies.backend.space.promisedBytes += sizeBytes;
-    if (this.#recentBytes >= ROOM_STEP_BYTES) this.onStale();
+    if (this.#recentBytes >= SPACE_STEP_BYTES) this.onStale();
   }
 
   /**
@@ -168,7 +171,7 @@ export class DiskRoom implements AppendRoom {
     if (work === undefined) return this.#take(sizeBytes);
     const isPut = work === 'put';
     const { followerWork } = this.#decision;
-    // As at the leader, a put may begin at the border of its room, however large it is.
+    // As at the leader, a put may begin at the border of its space, however large it is.
     const floor = isPut && followerWork !== 'deletion' ? 'catchUp' : 'deletion';
     // The others have not waited for this member, so its clients would wait in vain.
     const isCommitted = (last?.index ?? 0) <= this.#committedIndex;

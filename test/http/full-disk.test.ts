@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { answerWithoutRoom, type ClosedData } from '../../src/http/index.js';
+import { answerOnFullDisk, type ClosedData } from '../../src/http/index.js';
 
 async function findings(context: TestContext, known?: ClosedData): Promise<unknown[]> {
-  const server = createServer((request, response) => answerWithoutRoom(request, response, known));
+  const server = createServer((request, response) => answerOnFullDisk(request, response, known));
   context.after(() => server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const answer = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}/findings`);

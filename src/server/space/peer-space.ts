@@ -1,49 +1,49 @@
 import type { Clock } from '../../base/clock.js';
 import { knob } from '../../base/knob.js';
 import type { Cluster, Member } from '../../membership/index.js';
-import type { ClusterQueries, RoomReport, RoomState } from '../../peer/index.js';
+import type { ClusterQueries, SpaceReport, SpaceState } from '../../peer/index.js';
 import type { RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
 import type { LogHolds } from '../snapshots/index.js';
-import type { DiskRoom } from './disk-room.js';
+import type { FreeSpace } from './free-space.js';
 
 const ASK_INTERVAL_MS = 250;
 /** A reader of the WAL that has stood still for this long is not waited for. A restart takes less. */
-export const WAL_PATIENCE_MS = knob('peer-rooms.WAL_PATIENCE_MS', 15_000, [1000]);
+export const WAL_PATIENCE_MS = knob('peer-space.WAL_PATIENCE_MS', 15_000, [1000]);
 /** Stands for the backup and the receivers of snapshots. No member has this id. */
 const HOLDS = 0n;
 /** An etcd does not say, and takes every entry. */
 const OF_ETCD = { state: 'ample', snapshotBytes: Infinity } as const;
 
-export interface PeerRoomsDependencies {
+export interface PeerSpaceDependencies {
   readonly clock: Clock;
   readonly cluster: Pick<Cluster, 'members'>;
-  readonly queries: Pick<ClusterQueries, 'room'>;
+  readonly queries: Pick<ClusterQueries, 'freeSpace'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly node: Pick<RaftView, 'matchIndex' | 'reportedIndex'>;
-  readonly room: Pick<DiskRoom, 'decision'>;
+  readonly freeSpace: Pick<FreeSpace, 'decision'>;
   readonly holds: Pick<LogHolds, 'lowest'>;
   readonly storage: { oldestIndex(): number };
 }
 
 /** A member that can be reached, with its last answer if there is one. */
-export type OtherRoom = Partial<RoomReport & { standsStill: boolean }> & Member;
+export type OtherSpace = Partial<SpaceReport & { standsStill: boolean }> & Member;
 
 interface Known {
-  report?: Partial<RoomReport> | undefined;
+  report?: Partial<SpaceReport> | undefined;
   /** It needs the entries after this one. */
   index: number;
   movedMs: number;
   isAsked?: boolean;
 }
 
-/** What the other members say about their disks, and how much of the WAL they need. Nobody asks while all have room. */
-export class PeerRooms {
-  readonly #dependencies: PeerRoomsDependencies;
+/** What the other members say about their disks, and how much of the WAL they need. Nobody asks while all are ample. */
+export class PeerSpace {
+  readonly #dependencies: PeerSpaceDependencies;
   readonly #known = new Map<bigint, Known>();
   #askedMs = -Infinity;
 
-  constructor(dependencies: PeerRoomsDependencies) {
+  constructor(dependencies: PeerSpaceDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -59,19 +59,19 @@ export class PeerRooms {
   }
 
   async #askOne({ id, peerUrls }: Member): Promise<void> {
-    const { queries, node, room } = this.#dependencies;
+    const { queries, node, freeSpace } = this.#dependencies;
     const known = this.#knownOf(id);
     if (known.isAsked) return;
     known.isAsked = true;
     const answer = queries
-      .room(peerUrls, room.decision.wantsToBeAsked)
+      .freeSpace(peerUrls, freeSpace.decision.wantsToBeAsked)
       .then((report) => report ?? OF_ETCD);
     known.report = await answer.catch(() => undefined);
     if (known.report) this.#note(known, known.report.appliedIndex ?? node.matchIndex(id));
     known.isAsked = false;
   }
 
-  get all(): OtherRoom[] {
+  get all(): OtherSpace[] {
     const { clock, cluster, peers } = this.#dependencies;
     return cluster.members().flatMap((member) => {
       if (peers.activeSinceMs(member.id) === undefined) return [];
@@ -85,7 +85,7 @@ export class PeerRooms {
   }
 
   /** The entries after this one are needed by a reader that still advances, and whose state `counts`. Infinite if none are. */
-  neededIndex(counts: (state: RoomState | undefined) => boolean): number {
+  neededIndex(counts: (state: SpaceState | undefined) => boolean): number {
     const { clock, storage } = this.#dependencies;
     let neededIndex = Infinity;
     for (const { report, index, movedMs } of this.#known.values()) {
