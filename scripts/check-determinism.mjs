@@ -43,7 +43,7 @@ const ALLOWED = {
   // Part of the real disk, and of reading certificates.
   'base/pipes.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],
-  'storage/holds.ts': ['disk'],
+  'storage/anchors.ts': ['disk'],
   'peer/connector.ts': ['network'],
   // They open the connections of `peer/connector.ts` and of S3.
   'base/go/net.ts': ['network'],

@@ -33,7 +33,7 @@ const FULL_BACKUP_RANK_DELAY_MS = 900_000;
 const RETRY_MS = 2000;
 const WARN_INTERVAL_MS = 60_000;
 /** Unsaved entries are kept in memory for at most this long; later they are read from disk. */
-export const HOLD_MS = 10_000;
+export const RETENTION_MS = 10_000;
 /** If the backup is this far behind, a warning is logged. */
 const LATE_MS = 60_000;
 /** Maximum time that a stop waits until the last writes are saved. */
@@ -208,7 +208,7 @@ export class Backup {
     this.#noFullBackupSinceMs = this.#known.needsFullBackup
       ? (this.#noFullBackupSinceMs ?? this.#dependencies.clock.nowMs())
       : undefined;
-    if (this.behindMs > HOLD_MS) this.#jobs.segments.releaseEntries();
+    if (this.behindMs > RETENTION_MS) this.#jobs.segments.releaseEntries();
     // A hanging write may never fail; only the delay shows the problem.
     if (this.behindMs > LATE_MS) this.#warn('the backup is late', {});
   }

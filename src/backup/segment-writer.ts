@@ -177,7 +177,7 @@ export class SegmentWriter {
     const release = this.#release;
     this.#saved = { position, timeline: known.timeline };
     this.#leftSinceMs = undefined;
-    this.#release = source.hold(position.index);
+    this.#release = source.retain(position.index);
     release?.();
     recorder.applyTimes.saved(position.index);
   }

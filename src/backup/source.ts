@@ -58,7 +58,7 @@ export interface BackupSource {
    */
   entries(first: number, last: number, limitBytes: number): Promise<readonly Entry[] | undefined>;
   /** Keeps the entries after `index` in memory, until the function that is returned is called. */
-  hold(index: number): () => void;
+  retain(index: number): () => void;
   readProvenance(): Promise<Provenance>;
   /** Stores durably that the member's data belongs to the lineage with this root. */
   rememberRoot(root: string): Promise<void>;

@@ -17,9 +17,9 @@ import type { MvccStore } from '../mvcc/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
 import { type FullDisk, GuardedServer, type Restarts } from '../start/index.js';
+import { AnchoredDisk } from '../storage/anchored-disk.js';
+import { anchorsOf } from '../storage/anchors.js';
 import { nodeDisk } from '../storage/disk.js';
-import { HeldDisk } from '../storage/held-disk.js';
-import { holdsOf } from '../storage/holds.js';
 import { requiresClientCertificates, type TlsOptions } from '../transport/index.js';
 import { createClientService, type ServeDependencies } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
@@ -101,7 +101,7 @@ export interface MemberRun {
   listening?: Config;
   settled?: Config;
   /** Opened only once, so that a restart stays with the same directories. */
-  disk?: HeldDisk;
+  disk?: AnchoredDisk;
 }
 
 /** One start of a member; see `startServer` in restarts.ts. */
@@ -174,11 +174,11 @@ export async function startMember(
       resolver,
     });
     const options = serverOptions(run.settled, log);
-    run.disk ??= await HeldDisk.open(
+    run.disk ??= await AnchoredDisk.open(
       { ...options, pins: dependencies.ownsProcess === true },
       {
         disk: nodeDisk,
-        takeHold: holdsOf(process.platform),
+        takeAnchor: anchorsOf(process.platform),
         clock,
         logger: logger.child('storage/disk'),
       },

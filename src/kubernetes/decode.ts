@@ -67,14 +67,14 @@ export class MessageDecoder {
 
   /** A field with its name and value in JSON; empty if JSON omits it. */
   #shown(field: Field, parts: readonly WireField[] | undefined): [string, Value][] {
-    const { name, type, holds, isOptional, isRequired } = field;
+    const { name, type, shape, isOptional, isRequired } = field;
     if (field.isInline) {
       const value = this.decode(type, parts?.at(-1)?.bytes ?? NOTHING);
       return Object.entries(value ?? {});
     }
     if (parts === undefined) return isRequired ? [[name, this.#missing(field)]] : [];
-    if (holds === 'list') return [[name, parts.flatMap((part) => this.#items(type, part))]];
-    if (holds === 'map') {
+    if (shape === 'list') return [[name, parts.flatMap((part) => this.#items(type, part))]];
+    if (shape === 'map') {
       return [[name, Object.fromEntries(parts.map((part) => this.#entry(type, part)))]];
     }
     const value = this.#value(type, parts.at(-1));
@@ -83,8 +83,8 @@ export class MessageDecoder {
   }
 
   /** The value of a field that is missing in the message. */
-  #missing({ type, holds, isOptional }: Field): Value {
-    const isNull = holds !== 'one' || isOptional || type === 'bytes';
+  #missing({ type, shape, isOptional }: Field): Value {
+    const isNull = shape !== 'one' || isOptional || type === 'bytes';
     return isNull ? null : this.#value(type, undefined);
   }
 

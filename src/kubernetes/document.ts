@@ -131,8 +131,8 @@ class Description {
     // The web UI shows a deletion as an empty value.
     if (masker === undefined || value.length === 0) return undefined;
     const hasKindOfSecret = stored.is === 'unreadable' && SECRET_KINDS.includes(stored.kind ?? '');
-    const mayHoldSecret = mayBeSecret(toText(uncompressed(value)), this.#key);
-    if (!masker.hasFoundSecret && !hasKindOfSecret && !mayHoldSecret) return undefined;
+    const mayContainSecret = mayBeSecret(toText(uncompressed(value)), this.#key);
+    if (!masker.hasFoundSecret && !hasKindOfSecret && !mayContainSecret) return undefined;
     const text = `${masker.placeholder(toBase64(value), value.length)}\n`;
     return { is: stored.is, notes, text, isMasked: true };
   }

@@ -5,7 +5,7 @@ export interface Field {
   readonly name: string;
   /** The type of a single value: a protobuf scalar or the name of a message. */
   readonly type: string;
-  readonly holds: 'one' | 'list' | 'map';
+  readonly shape: 'one' | 'list' | 'map';
   /** The field can be missing, which differs from its zero value. */
   readonly isOptional: boolean;
   /** The field is shown even if it is missing or zero. */
@@ -58,13 +58,13 @@ const FIELD = /^(\d+) (\.\.\.)?([^ !?]*)(\??)(!?) ?(.*)$/;
 function readField(text: string, packageName: string): [number, Field] {
   const [, number = '', inline, name = '', optional, required, written = ''] =
     FIELD.exec(text) ?? [];
-  const [, holds, type = ''] = /^(\[\]|\{\})?(.*)$/.exec(written) ?? [];
+  const [, shape, type = ''] = /^(\[\]|\{\})?(.*)$/.exec(written) ?? [];
   // A type that starts with a capital letter is a message of the same package.
   const fullType = /^[A-Z]/.test(type) ? `${packageName}${type}` : type || 'string';
   const field: Field = {
     name,
     type: fullType,
-    holds: holds === '[]' ? 'list' : holds === '{}' ? 'map' : 'one',
+    shape: shape === '[]' ? 'list' : shape === '{}' ? 'map' : 'one',
     isOptional: optional === '?',
     isRequired: required === '!',
     isInline: inline !== undefined,

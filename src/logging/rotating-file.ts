@@ -54,7 +54,7 @@ export class RotatingFile {
   #rotation: Promise<void> | undefined;
   /** The lines that wait for the rotation. */
   #held: string[] = [];
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   /** The time in the name of the last file that was put aside. */
   #namedMs = 0;
   #cleaning: Promise<void> = Promise.resolve();
@@ -72,10 +72,10 @@ export class RotatingFile {
     const isFull = this.#sizeBytes + lineBytes > this.#options.maxSizeBytes;
     if (isFull && this.#sizeBytes > 0) this.#rotation ??= this.#rotate();
     if (this.#rotation === undefined) this.#pass(line, lineBytes);
-    else if (this.#heldBytes + lineBytes > MAXIMUM_BUFFER_BYTES) this.#onFailure(LINES_LOST);
+    else if (this.#bufferedBytes + lineBytes > MAXIMUM_BUFFER_BYTES) this.#onFailure(LINES_LOST);
     else {
       this.#held.push(line);
-      this.#heldBytes += lineBytes;
+      this.#bufferedBytes += lineBytes;
     }
   }
 
@@ -114,7 +114,7 @@ export class RotatingFile {
     }
     const [first, ...others] = this.#held;
     this.#held = [];
-    this.#heldBytes = 0;
+    this.#bufferedBytes = 0;
     this.#rotation = undefined;
     // Bypass the size check for the first line. After a failed rotation, it could start the next attempt at
     // once.

@@ -12,7 +12,7 @@ import type { DiskLog } from './replication/disk-log.js';
 import type { LinearizableReads } from './replication/linearizable-reads.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { DatabaseSnapshot } from './snapshots/database-snapshot.js';
-import type { LogHolds } from './snapshots/index.js';
+import type { LogRetention } from './snapshots/index.js';
 import { isForcedRemoval } from './state/log-membership.js';
 
 /** The content of `lineageFile` until the member has a timeline in a backup. */
@@ -24,7 +24,7 @@ const MAX_LINEAGE_BYTES = 1024;
 const WAL_WAIT_MS = 5000;
 
 export interface MemberBackupSourceDependencies {
-  readonly holds: LogHolds;
+  readonly retention: LogRetention;
   readonly diskLog: Pick<DiskLog, 'read'>;
   readonly driver: Pick<RaftDriver, 'leader' | 'durable'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
@@ -166,8 +166,8 @@ export class MemberBackupSource implements BackupSource {
     return memberLayoutOf(dirname(this.#data.snapDirectory));
   }
 
-  hold(index: number): () => void {
-    const release = this.#dependencies.holds.hold(index);
+  retain(index: number): () => void {
+    const release = this.#dependencies.retention.retain(index);
     return () => release(false);
   }
 

@@ -7,7 +7,7 @@ import type { ServerOptions } from './options.js';
 import { DiskLog } from './replication/disk-log.js';
 import { LogTruncator } from './replication/log-truncator.js';
 import type { RaftDriver } from './replication/raft-driver.js';
-import { IncomingSnapshots, LogHolds, SnapshotInstaller } from './snapshots/index.js';
+import { IncomingSnapshots, LogRetention, SnapshotInstaller } from './snapshots/index.js';
 import { MIN_CLUSTER_VERSION } from './state/releases.js';
 
 export interface MemberSnapshotsDependencies {
@@ -36,7 +36,7 @@ export interface SnapshotsOwner {
 /** Manages a member's snapshots: truncates its own log, and installs a leader's snapshots. */
 export class MemberSnapshots {
   readonly incoming: IncomingSnapshots;
-  readonly holds: LogHolds;
+  readonly retention: LogRetention;
   readonly diskLog: DiskLog;
   readonly #data: MemberData;
   readonly #truncator: LogTruncator;
@@ -51,7 +51,7 @@ export class MemberSnapshots {
     const { backend, cluster } = state;
     this.#data = data;
     this.#clusterVersion = cluster.version;
-    this.holds = new LogHolds(scope);
+    this.retention = new LogRetention(scope);
     this.diskLog = new DiskLog({
       storage: log.storage,
       wal: log.wal,
@@ -87,7 +87,7 @@ export class MemberSnapshots {
         reportedIndex: () => node.reportedIndex,
         // A backup fetches its entries only from time to time.
         isAwaited: (index) => Boolean(options.backupUrl) || node.isMissingOnFollower(index),
-        lowestHeldIndex: () => this.holds.lowest,
+        lowestRetainedIndex: () => this.retention.lowest,
         neededIndex: () => owner.neededIndex,
         allowedBytes: () => freeSpace.walAllowanceBytes,
         storeBytes: () => backend.liveBytes,

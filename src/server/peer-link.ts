@@ -17,7 +17,7 @@ import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import {
   type IncomingSnapshots,
-  type LogHolds,
+  type LogRetention,
   OutgoingSnapshots,
   type PeerFormats,
   SnapshotArrivals,
@@ -41,7 +41,7 @@ export interface PeerLinkDependencies {
   readonly cluster: Cluster;
   readonly backend: Backend;
   readonly incoming: IncomingSnapshots;
-  readonly holds: LogHolds;
+  readonly retention: LogRetention;
   readonly formats: PeerFormats;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
@@ -140,7 +140,7 @@ export class PeerLink {
       node: driver.node,
       transport: this.#transport,
       backend: dependencies.backend,
-      holds: dependencies.holds,
+      retention: dependencies.retention,
       formats: dependencies.formats,
       freeSpaceOf: dependencies.freeSpaceOf,
       isLinkBroken: (id) => this.#health?.of(id)?.isLinkBroken === true,

@@ -37,7 +37,7 @@ import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
 import { causeNamed, type ServiceCause, ServiceState } from './service-state.js';
-import { type LogHolds, PeerFormats } from './snapshots/index.js';
+import { type LogRetention, PeerFormats } from './snapshots/index.js';
 import { FreeSpace } from './space/free-space.js';
 import { type OtherSpace, PeerSpace } from './space/peer-space.js';
 import { SpaceMonitor, type SpaceOwner } from './space/space-monitor.js';
@@ -169,7 +169,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
     const timeouts = new RequestTimeouts({ memberId, electionTimeoutMs }, parts);
     const reads = new LinearizableReads({ timeoutMs, maxWaiting: MAX_WAITING_READS }, parts);
     const service = new ServiceState({ logger: this.#logger, reads });
-    const others = new PeerSpace({ ...parts, holds: snapshots.holds });
+    const others = new PeerSpace({ ...parts, retention: snapshots.retention });
     const space = new SpaceMonitor(options.maxWals, { ...parts, others, service, owner: this });
     const admission = new Admission(MAX_WAITING_BYTES, { ...parts, space });
     const disk = new DiskMonitor(timing, parts);
@@ -214,7 +214,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
       { ...state, queries, clock: scope },
     );
     state.store.hashDemand = formats;
-    const { incoming, holds } = this.#snapshots;
+    const { incoming, retention } = this.#snapshots;
     return new PeerLink(
       {
         memberId: log.memberId,
@@ -231,7 +231,7 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
         backend: state.backend,
         driver: this.driver,
         incoming,
-        holds,
+        retention,
         leaderLoss: this.#leaderLoss,
         formats,
         freeSpaceOf: (id) =>
@@ -266,8 +266,8 @@ export class Replica implements DriverOwner, ApplyObserver, SpaceOwner {
   }
 
   /** Keep entries in the log for members that still need them. */
-  get logHolds(): LogHolds {
-    return this.#snapshots.holds;
+  get logRetention(): LogRetention {
+    return this.#snapshots.retention;
   }
 
   get neededIndex(): number {

@@ -294,10 +294,10 @@ export class KvorumServer {
     this.corruption = new CorruptionChecker({ memberId }, { ...core, peerHashes });
     this.#corruptionMonitor = new CorruptionMonitor(options, { ...core, checker: this.corruption });
     this.#autoCompactor = createAutoCompactor(options.autoCompaction, core);
-    const { logHolds: holds, diskLog } = this.raft;
+    const { logRetention: retention, diskLog } = this.raft;
     const { revisionTimes } = this;
     this.backupSource = new MemberBackupSource(data, {
-      holds,
+      retention,
       diskLog,
       driver,
       reads,

@@ -121,7 +121,7 @@ export interface Disk {
   isLocked(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable (fsync). */
   syncDirectory(path: string): Promise<void>;
-  /** Only the disk of a member has this and the next method; see `held-disk.ts`. */
+  /** Only the disk of a member has this and the next method; see `anchored-disk.ts`. */
   pin?(directory: string): Promise<PinnedDirectory>;
   /** A path of the member at which another program has put something else. */
   findReplaced?(): Promise<string | undefined>;

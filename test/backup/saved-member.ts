@@ -188,7 +188,7 @@ export class SavedMember implements BackupSource {
     this.#log.provenance = { root };
   }
 
-  hold(): () => void {
+  retain(): () => void {
     return () => {};
   }
 

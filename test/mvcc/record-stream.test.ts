@@ -176,8 +176,8 @@ test('a compaction waits if its lists would need one view too many', async (t) =
 
 test('a list tells how much of it takes no memory', async (t) => {
   const stream = await (await setUp(t)).open();
-  const heldBytes = stream.fieldBytes - stream.diskBytes;
-  assert.ok(heldBytes > 1 << 20 && heldBytes < 2 << 20, `${heldBytes} bytes`);
+  const bufferedBytes = stream.fieldBytes - stream.diskBytes;
+  assert.ok(bufferedBytes > 1 << 20 && bufferedBytes < 2 << 20, `${bufferedBytes} bytes`);
 });
 
 test('transactions and deletions fetch their records only while they are sent', async (t) => {

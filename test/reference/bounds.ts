@@ -29,7 +29,7 @@ import * as diskLog from '../../src/server/replication/disk-log.js';
 import * as truncator from '../../src/server/replication/log-truncator.js';
 import * as revisionTimes from '../../src/server/services/revision-times.js';
 import * as incoming from '../../src/server/snapshots/incoming-snapshots.js';
-import * as logHolds from '../../src/server/snapshots/log-holds.js';
+import * as logRetention from '../../src/server/snapshots/log-retention.js';
 import * as outgoing from '../../src/server/snapshots/outgoing-snapshots.js';
 import * as donor from '../../src/server/snapshots/state-donor.js';
 import * as peerSpace from '../../src/server/space/peer-space.js';
@@ -178,13 +178,13 @@ const logBounds = (small: Small): Bound[] => [
   ],
   [
     'WAL for the receiver of a snapshot',
-    `${minutes(logHolds.MAX_HOLD_MS) / 60} hours, and what the budget allows; \`--max-wals\` if the disk reports no size`,
-    '`LogHolds`, `LogTruncator`',
+    `${minutes(logRetention.MAX_RETENTION_MS) / 60} hours, and what the budget allows; \`--max-wals\` if the disk reports no size`,
+    '`LogRetention`, `LogTruncator`',
     'headroom',
   ],
   [
     'WAL for a backup that cannot be written',
-    `held for ${time(backup.HOLD_MS)}, then only within \`--max-wals\``,
+    `held for ${time(backup.RETENTION_MS)}, then only within \`--max-wals\``,
     '`backup/backup.ts`',
     'headroom',
   ],

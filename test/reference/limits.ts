@@ -31,7 +31,7 @@ import * as longReads from '../../src/mvcc/long-reads.js';
 import * as hub from '../../src/mvcc/watch/hub.js';
 import * as pass from '../../src/mvcc/watch/pass.js';
 import * as compare from '../../src/server/kv/compare.js';
-import * as heldRecords from '../../src/server/kv/held-records.js';
+import * as responseRecords from '../../src/server/kv/response-records.js';
 import * as leaseForwarding from '../../src/server/leases/lease-forwarding.js';
 import * as membershipChanges from '../../src/server/membership/membership-changes.js';
 import * as serverOptions from '../../src/server/options.js';
@@ -95,13 +95,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       `half of the memory above ${size(quota.RESERVED_MEMORY_BYTES)}, at least ${size(quota.LEAST_MEMORY_QUOTA_BYTES)}`,
       'puts are refused',
     ],
-    ['size of a response', size(heldRecords.MAX_ANSWER_BYTES), 'refused'],
+    ['size of a response', size(responseRecords.MAX_ANSWER_BYTES), 'refused'],
     [
       'records of all responses that are being read',
-      count(heldRecords.MAX_HELD_RECORDS),
+      count(responseRecords.MAX_TXN_READ_RECORDS),
       'refused',
     ],
-    ['their size', share(heldRecords.MAX_HELD_BYTES), 'refused'],
+    ['their size', share(responseRecords.MAX_TXN_READ_BYTES), 'refused'],
     ['long reads at a time', count(longReads.MAX_UNDER_WAY.value), 'others wait'],
     ['writes that wait', count(replica.MAX_WAITING_REQUESTS), 'refused'],
     ['their size, less with little memory', size(replica.MAX_WAITING_BYTES), 'refused'],

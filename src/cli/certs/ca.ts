@@ -15,7 +15,7 @@ import {
   signCertificate,
   type Validity,
 } from '../../transport/index.js';
-import { canonicalHost, type Holder, MEMBER_COMMON_NAME } from './holders.js';
+import { canonicalHost, MEMBER_COMMON_NAME, type Subject } from './subjects.js';
 
 const DAY_MS = 24 * 3600 * 1000;
 /** Certificates begin this early, for machines whose clock is behind or set to the wrong zone. */
@@ -68,7 +68,7 @@ export function hostsOf(certificate: X509Certificate): string[] {
 export function subjectOf({
   kind,
   name,
-}: Pick<Holder, 'kind' | 'name'>): CertificateRequest['subject'] {
+}: Pick<Subject, 'kind' | 'name'>): CertificateRequest['subject'] {
   if (kind === 'member') return { OU: name, CN: MEMBER_COMMON_NAME };
   return kind === 'client' ? { CN: name } : { OU: name };
 }
@@ -174,19 +174,19 @@ export class Ca {
   }
 
   /** @throws Error if members would refuse the certificate, as when this CA may not sign its names */
-  issue(holder: Holder, publicKey: KeyObject, predecessor?: Predecessor): X509Certificate {
+  issue(subject: Subject, publicKey: KeyObject, predecessor?: Predecessor): X509Certificate {
     const { unixMs } = this.#term;
     const { notBeforeMs, notAfterMs } = this.#validityAfter(predecessor);
     const knownHosts = predecessor ? hostsOf(predecessor.certificate) : [];
-    const isMember = holder.kind === 'member';
+    const isMember = subject.kind === 'member';
     const request: CertificateRequest = {
-      subject: subjectOf(holder),
+      subject: subjectOf(subject),
       publicKey,
       isCa: false,
       keyUsages: ['digitalSignature'],
       // A member dials its peers, and etcd's JSON gateway dials its own member.
       extendedUsages: isMember ? ['serverAuth', 'clientAuth'] : ['clientAuth'],
-      hosts: [...new Set(holder.hosts)].filter((host) => !knownHosts.includes(host)),
+      hosts: [...new Set(subject.hosts)].filter((host) => !knownHosts.includes(host)),
       predecessor: predecessor?.certificate,
       notBeforeMs,
       notAfterMs: Math.min(notAfterMs, endOf(this.certificate)),
@@ -197,7 +197,7 @@ export class Ca {
         checkIssued(certificate, this.certificate, role, unixMs);
       }
     } catch (error) {
-      throw new Error(`this CA cannot sign a certificate for ${holder.name}: ${errorText(error)}`);
+      throw new Error(`this CA cannot sign a certificate for ${subject.name}: ${errorText(error)}`);
     }
     return certificate;
   }

@@ -13,10 +13,10 @@ import type { Terminal } from '../framework/terminal.js';
 import { ownCommand } from '../own-command.js';
 import { endOf, hostsOf } from './ca.js';
 import { parseDays } from './days.js';
-import { itemsOf, parseHolders } from './holders.js';
 import { instructions } from './instructions.js';
 import { planSettings, sortMembers } from './members.js';
 import { CertificatePlan, DEFAULT_DIRECTORY, dayOf } from './plan.js';
+import { itemsOf, parseSubjects } from './subjects.js';
 import { isSystemError, writeAll } from './writes.js';
 
 export interface CertsContext {
@@ -52,12 +52,12 @@ const create: Command<CertsContext> = {
   async run({ terminal }, { arguments: words, options }) {
     const list = (name: string): string[] =>
       options.isGiven(name) ? itemsOf(options.text(name)) : [];
-    const holders = parseHolders(words, list('client'), list('anonymous-client'));
+    const subjects = parseSubjects(words, list('client'), list('anonymous-client'));
     const directory = options.text('dir');
     const { plan, members, settings } = await carryOut(options, terminal, (plan) => {
-      plan.create(holders);
-      const renewed = holders.flatMap(({ name }) => (plan.isRenewed(name) ? name : []));
-      const members = sortMembers(directory, holders, { earlier: plan.memberNames(), renewed });
+      plan.create(subjects);
+      const renewed = subjects.flatMap(({ name }) => (plan.isRenewed(name) ? name : []));
+      const members = sortMembers(directory, subjects, { earlier: plan.memberNames(), renewed });
       const settings = planSettings(directory, members.initial);
       plan.writes.push(...settings.writes);
       for (const warning of settings.warnings) plan.warnings.add(warning);
@@ -66,7 +66,7 @@ const create: Command<CertsContext> = {
     for (const line of settings.outcomes) terminal.write(`${line}\n`);
     terminal.write(`Keep ${plan.caKeyFile} off the members: it can sign for anybody.\n\n`);
     const setting = { directory, program: ownCommand(terminal.environment) };
-    terminal.write(instructions(setting, holders, members).join('\n'));
+    terminal.write(instructions(setting, subjects, members).join('\n'));
   },
 };
 

@@ -2,9 +2,9 @@
 import { join, resolve } from 'node:path';
 import { shellLine } from '../../base/shell-line.js';
 import { filesOf } from './files.js';
-import type { Holder } from './holders.js';
 import { clientUrlOf, type Members, type Place, peerUrlOf, settingsFileOf } from './members.js';
 import { isLoopback, SERVICE_PATHS, SETTINGS_FILE, withSlashes } from './settings.js';
+import type { Subject } from './subjects.js';
 
 export interface Setting {
   /** Of the certificates. */
@@ -23,7 +23,7 @@ const CAVEATS = {
 /** Paragraphs with the next steps. */
 export function instructions(
   setting: Setting,
-  holders: readonly Holder[],
+  subjects: readonly Subject[],
   { initial, joining, alone, renewed, doubt }: Members,
 ): string[] {
   const { directory } = setting;
@@ -34,7 +34,7 @@ export function instructions(
     ...(elsewhere.length === 0 ? [] : [forOwnMachines(directory, elsewhere)]),
     ...initial.flatMap((place) => (elsewhere.includes(place) ? [] : inPlace(setting, place))),
     ...joining.map((place) => forJoining(setting, place, alone.includes(place))),
-    ...holders
+    ...subjects
       .filter(({ kind }) => kind !== 'member')
       .map(({ name }) => forClient(directory, name, initial)),
   ];

@@ -3,7 +3,6 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { unquoted } from '../../base/unquoted.js';
 import { hasCode } from '../../storage/disk.js';
-import type { Holder } from './holders.js';
 import {
   FIRST_SETTINGS,
   isLoopback,
@@ -15,6 +14,7 @@ import {
   settingsText,
   tlsVariables,
 } from './settings.js';
+import type { Subject } from './subjects.js';
 import type { FileWrite } from './writes.js';
 
 const CLIENT_PORT = 2379;
@@ -88,10 +88,10 @@ export interface Members {
  */
 export function sortMembers(
   directory: string,
-  holders: readonly Holder[],
+  subjects: readonly Subject[],
   { earlier, renewed }: Before,
 ): Members {
-  const places = placesOf(holders);
+  const places = placesOf(subjects);
   const alone = places.filter((place) => hasOwnMachine(place, places));
   const asNew = { initial: places, joining: [], alone, renewed: [] };
   if (earlier.length === 0) return { ...asNew, doubt: undefined };
@@ -130,9 +130,9 @@ function shareSockets(one: string, other: string): boolean {
   return loopbackOf(one).some((address) => loopbackOf(other).includes(address));
 }
 
-function placesOf(holders: readonly Holder[]): Place[] {
+function placesOf(subjects: readonly Subject[]): Place[] {
   const places: Place[] = [];
-  for (const { name, hosts, port = PEER_PORT } of holders) {
+  for (const { name, hosts, port = PEER_PORT } of subjects) {
     const [host] = hosts;
     if (host === undefined) continue;
     // The operator may have pasted a client URL (port 2379, 12379, 22379). The peer port is then the next one.

@@ -35,9 +35,9 @@ import {
   type Term,
 } from './ca.js';
 import { caFilesIn, certificatesIn, checkDirectory, filesOf, namesIn } from './files.js';
-import { type Holder, itemsOf, MEMBER_COMMON_NAME } from './holders.js';
 import { caCopyFor, warningsOfCreation, warningsOfRenewal } from './neighbours.js';
 import { isPresent } from './present.js';
+import { itemsOf, MEMBER_COMMON_NAME, type Subject } from './subjects.js';
 import type { FileWrite } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
@@ -75,20 +75,20 @@ export class CertificatePlan {
   }
 
   /** Makes what is missing. A member that has a certificate keeps its addresses, and gets the new ones. */
-  create(holders: readonly Holder[]): void {
+  create(subjects: readonly Subject[]): void {
     const isNew = !isPresent(this.#caFile);
     const ca = isNew ? this.#createCa() : this.#readCa();
     this.#checkExpired(ca);
-    for (const holder of holders) {
-      const { certFile, keyFile } = filesOf(this.#directory, holder.name);
-      checkDirectory(join(this.#directory, holder.name));
-      const hosts = holder.kind === 'member' ? [...holder.hosts, ...LOOPBACK] : [];
+    for (const subject of subjects) {
+      const { certFile, keyFile } = filesOf(this.#directory, subject.name);
+      checkDirectory(join(this.#directory, subject.name));
+      const hosts = subject.kind === 'member' ? [...subject.hosts, ...LOOPBACK] : [];
       if (!isPresent(certFile)) {
-        this.#issue(ca, { ...holder, hosts }, createPublicKey(this.#key(keyFile)));
+        this.#issue(ca, { ...subject, hosts }, createPublicKey(this.#key(keyFile)));
         continue;
       }
-      const { known, certificate } = this.#readIssued(ca, holder.name);
-      if (known.kind !== holder.kind) {
+      const { known, certificate } = this.#readIssued(ca, subject.name);
+      if (known.kind !== subject.kind) {
         throw new Error(`${certFile} is for ${KINDS[known.kind]}: choose another name`);
       }
       if (!isPresent(keyFile)) {
@@ -99,10 +99,10 @@ export class CertificatePlan {
       readKeyPair(certFile, keyFile);
       const isUsable =
         hosts.every((host) => known.hosts.includes(host)) && endOf(certificate) > this.#term.unixMs;
-      if (isUsable) this.#keep(ca, holder.name, certificate);
-      else this.#issueAgain(ca, { ...holder, hosts }, certificate);
+      if (isUsable) this.#keep(ca, subject.name, certificate);
+      else this.#issueAgain(ca, { ...subject, hosts }, certificate);
     }
-    const hasMember = holders.some(({ kind }) => kind === 'member');
+    const hasMember = subjects.some(({ kind }) => kind === 'member');
     this.#warn(warningsOfCreation(this.#directory, ca, { isNew, hasMember }));
   }
 
@@ -182,7 +182,7 @@ export class CertificatePlan {
    * Reads a certificate that this CA has issued. Somebody who can write to a member's directory
    * must not get a certificate of their choice signed.
    */
-  #readIssued(ca: Ca, name: string): { known: Holder; certificate: X509Certificate } {
+  #readIssued(ca: Ca, name: string): { known: Subject; certificate: X509Certificate } {
     const { certFile } = filesOf(this.#directory, name);
     const certificate = this.#certificateOf(name);
     const kind = (['member', 'client', 'anonymous'] as const).find((kind) => {
@@ -264,24 +264,24 @@ export class CertificatePlan {
     return privateKey;
   }
 
-  #issue(ca: Ca, holder: Holder, publicKey: KeyObject): void {
+  #issue(ca: Ca, subject: Subject, publicKey: KeyObject): void {
     this.#checkEnd(ca);
-    const certificate = ca.issue(holder, publicKey);
-    this.#copyCa(ca, holder.name);
-    this.#record('Created', filesOf(this.#directory, holder.name).certFile, certificate);
+    const certificate = ca.issue(subject, publicKey);
+    this.#copyCa(ca, subject.name);
+    this.#record('Created', filesOf(this.#directory, subject.name).certFile, certificate);
   }
 
-  #issueAgain(ca: Ca, holder: Holder, old: X509Certificate): void {
-    const { certFile } = filesOf(this.#directory, holder.name);
+  #issueAgain(ca: Ca, subject: Subject, old: X509Certificate): void {
+    const { certFile } = filesOf(this.#directory, subject.name);
     // The files still have the CA's dates from before this run.
-    const beside = certificatesIn(join(this.#directory, holder.name)).map(
+    const beside = certificatesIn(join(this.#directory, subject.name)).map(
       (each) => each.certificate,
     );
     const cas = [...readCaFile(this.#caFile), ...beside.filter((each) => ca.includes(each))];
     const predecessor = { certificate: old, days: daysAfter(old, cas) };
     this.#checkEnd(ca, predecessor);
-    const certificate = ca.issue(holder, old.publicKey, predecessor);
-    this.#copyCa(ca, holder.name);
+    const certificate = ca.issue(subject, old.publicKey, predecessor);
+    this.#copyCa(ca, subject.name);
     // Clients that trust only a root need the issuers that somebody has appended.
     const issuers = readCaFile(certFile)
       .slice(1)

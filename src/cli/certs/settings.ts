@@ -8,7 +8,7 @@ import { lstatSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve, sep } from 'node:path';
 import { quotedValue } from '../../base/shell-line.js';
-import { MEMBER_COMMON_NAME } from './holders.js';
+import { MEMBER_COMMON_NAME } from './subjects.js';
 
 export type Variables = Readonly<Record<string, string>>;
 

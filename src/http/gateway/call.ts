@@ -65,7 +65,7 @@ export class WholeBody {
   constructor(dependencies: CallDependencies, exchange: Exchange) {
     this.#maxBytes = dependencies.maxReceiveBytes * JSON_FACTOR;
     this.#incomplete = new IncompleteMessage(dependencies, () => exchange.destroy());
-    this.#incomplete.hold(0);
+    this.#incomplete.reserve(0);
   }
 
   /** @throws RpcError when the body exceeds the size limit, or all clients together use too much memory */
@@ -74,11 +74,11 @@ export class WholeBody {
     const { sizeBytes } = this.#parts;
     try {
       if (sizeBytes > this.#maxBytes) throw sizeError(sizeBytes, this.#maxBytes);
-      this.#incomplete.hold(sizeBytes);
+      this.#incomplete.reserve(sizeBytes);
     } catch (error) {
       this.#parts.clear();
       // The time goes on until the client has read the error.
-      this.#incomplete.hold(0);
+      this.#incomplete.reserve(0);
       throw error;
     }
   }

@@ -29,7 +29,7 @@ export class IncompleteMessage {
    *
    * @throws EtcdError RequestTooManyRequests when clients use too much memory, and this one more than others
    */
-  hold(sizeBytes: number): void {
+  reserve(sizeBytes: number): void {
     const { clock, memory } = this.#dependencies;
     this.#cancelTimeout ??= clock.setTimeout(() => {
       this.#cancelTimeout = undefined;

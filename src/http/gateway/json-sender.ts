@@ -25,7 +25,7 @@ const TURN_LENGTH = 512 * 1024;
 const SMALL_BYTES = 64 * 1024;
 const NOTHING = Buffer.alloc(0);
 
-const heldBytesOf = (message: Message): number =>
+const bufferedBytesOf = (message: Message): number =>
   message.length - (supplyOf(message)?.diskBytes ?? 0);
 
 export interface JsonSenderDependencies {
@@ -37,7 +37,7 @@ export interface JsonSenderDependencies {
 
 /** A message that is being sent, with the text before and after it. */
 class OutgoingMessage {
-  readonly heldBytes: number;
+  readonly bufferedBytes: number;
   readonly supply: Supply | undefined;
   /** What the text after the last part waits for. */
   awaited: Promise<void> | undefined;
@@ -67,7 +67,7 @@ class OutgoingMessage {
     partLength = PART_LENGTH.value,
   ) {
     this.#partLength = partLength;
-    this.heldBytes = heldBytesOf(message);
+    this.bufferedBytes = bufferedBytesOf(message);
     this.supply = supplyOf(message);
     this.supply?.retain();
     this.#fields = new MessageFields(message, type);
@@ -103,7 +103,7 @@ export class JsonSender {
   readonly #onIdle: () => void;
   readonly #waiting: OutgoingMessage[] = [];
   #share: MemoryShare | undefined;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   #cancelPatience: (() => void) | undefined;
   #isPlanned = false;
   /** No more messages will be sent. */
@@ -123,9 +123,9 @@ export class JsonSender {
   /** Whether clients have left so much data unread that this client should get no large message. */
   exceedsMemory(message: Message): boolean {
     if (message.length <= SMALL_BYTES) return false;
-    this.#hold(heldBytesOf(message));
+    this.#reserve(bufferedBytesOf(message));
     const isExceeded = this.#share?.isExceeded() === true;
-    this.#hold(-heldBytesOf(message));
+    this.#reserve(-bufferedBytesOf(message));
     return isExceeded;
   }
 
@@ -138,7 +138,7 @@ export class JsonSender {
     this.#waiting.push(
       isChunk ? OutgoingMessage.asChunk(type, message) : new OutgoingMessage(type, message, isLine),
     );
-    this.#hold(heldBytesOf(message));
+    this.#reserve(bufferedBytesOf(message));
     if (!this.#isWaiting) this.#pump();
     return this.isIdle;
   }
@@ -193,7 +193,7 @@ export class JsonSender {
       left -= text.length;
       if (next.isSent) {
         this.#waiting.shift();
-        this.#hold(-next.heldBytes);
+        this.#reserve(-next.bufferedBytes);
         next.supply?.release();
       }
       if (next.awaited !== undefined) this.#awaitSupply(next.awaited);
@@ -243,10 +243,10 @@ export class JsonSender {
     });
   }
 
-  #hold(deltaBytes: number): void {
-    this.#heldBytes += deltaBytes;
-    if (this.#share === undefined && this.#heldBytes <= SMALL_BYTES) return;
+  #reserve(deltaBytes: number): void {
+    this.#bufferedBytes += deltaBytes;
+    if (this.#share === undefined && this.#bufferedBytes <= SMALL_BYTES) return;
     this.#share ??= new MemoryShare(this.#dependencies.memory);
-    this.#share.set(this.#heldBytes);
+    this.#share.set(this.#bufferedBytes);
   }
 }

@@ -83,7 +83,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
       const { pendingBytes } = this.#values;
       // Base64 makes JSON a third larger than the message.
       if (pendingBytes > 2 * maxReceiveBytes) throw sizeError(pendingBytes, maxReceiveBytes);
-      if (pendingBytes > 0) this.#incomplete.hold(pendingBytes);
+      if (pendingBytes > 0) this.#incomplete.reserve(pendingBytes);
     });
   }
 
@@ -184,7 +184,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
   #onLateValue(): void {
     // While the client has responses to read or the method has paused, nothing is read from it.
     if (this.#sender.isIdle && !this.#isPaused) this.#setup.exchange.destroy();
-    else this.#attempt(() => this.#incomplete.hold(this.#values.pendingBytes));
+    else this.#attempt(() => this.#incomplete.reserve(this.#values.pendingBytes));
   }
 
   #dropIncomplete(): void {

@@ -129,8 +129,8 @@ interface Step {
 function firstStep(type: string, [name, next]: Path): Step | undefined {
   const found = [...(messageType(type) ?? [])].find(([, each]) => each.name === name);
   if (found === undefined) return undefined;
-  const [number, { holds, type: inner }] = found;
-  const key = holds === 'map' && next !== undefined ? Buffer.from(next) : undefined;
+  const [number, { shape, type: inner }] = found;
+  const key = shape === 'map' && next !== undefined ? Buffer.from(next) : undefined;
   return {
     number,
     inner: next === undefined || key !== undefined ? undefined : inner,

@@ -21,8 +21,8 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../proto/generated/etcdserverpb.js';
-import { HeldRecords } from './held-records.js';
 import { chooseRecords, rangeAtOnce } from './range.js';
+import { ResponseRecords } from './response-records.js';
 import type { DeleteRangeResult, OpResult, PutResult, RangeResult, TxnResult } from './results.js';
 import type { OpTrace, TxnTrace } from './trace.js';
 
@@ -146,18 +146,18 @@ export class TxnAnswer {
 
   /** Throws RpcError if the records need too much memory. */
   *readInSteps(slice: Slice): Steps<TxnResult> {
-    const held = new HeldRecords(true, this.#changes > 0);
+    const response = new ResponseRecords(true, this.#changes > 0);
     try {
-      const lists = yield* this.#readAll(slice, held);
+      const lists = yield* this.#readAll(slice, response);
       const streamed = yield* loadOrStream(this.#store, lists, this.oldestRevision, slice);
       return { ...this.#result, ...streamed };
     } finally {
-      held.release();
+      response.release();
     }
   }
 
   /** Identical ranges of the same state are read once and share their records. Returns the list of each read. */
-  *#readAll(slice: Slice, held: HeldRecords): Steps<RecordList[]> {
+  *#readAll(slice: Slice, response: ResponseRecords): Steps<RecordList[]> {
     const known = new Map<string, RangeResult & { readonly records: RecordList }>();
     const lists: RecordList[] = [];
     for (const { request, state, result } of this.#reads) {
@@ -165,7 +165,7 @@ export class TxnAnswer {
       const name = isShared ? nameOf(request, state) : '';
       let read = known.get(name);
       if (read === undefined) {
-        read = yield* chooseRecords(this.#store, request, state, slice, held);
+        read = yield* chooseRecords(this.#store, request, state, slice, response);
         if (isShared) known.set(name, read);
       }
       if (result.kind === 'put') yield* this.#store.loadRecords(read.records, slice);

@@ -18,10 +18,10 @@ import { FoundOperands, NotEqualOperands } from './not-equal-operands.js';
 import {
   compareOperands,
   Extremes,
-  holdsForMissingKey,
   numberOf,
   operandOf,
   satisfies,
+  succeedsForMissingKey,
 } from './operands.js';
 
 /**
@@ -57,7 +57,7 @@ export function chooseTxnPath(store: MvccStore, request: TxnRequest): TxnPath | 
 /** The result if only a few single keys are compared, as in nearly all transactions; otherwise undefined. */
 export function choosePathAtOnce(store: MvccStore, request: TxnRequest): TxnPath | undefined {
   if (!comparesFewKeys(request)) return undefined;
-  return { succeeded: request.compare.every((one) => holdsForKey(store, one)), nested: NONE };
+  return { succeeded: request.compare.every((one) => succeedsForKey(store, one)), nested: NONE };
 }
 
 /** More comparisons of single keys than this are evaluated in several steps. */
@@ -71,17 +71,17 @@ function comparesFewKeys({ compare, success, failure }: TxnRequest): boolean {
   return true;
 }
 
-function holdsForKey(store: MvccStore, comparison: Compare): boolean {
+function succeedsForKey(store: MvccStore, comparison: Compare): boolean {
   const { target, result } = comparison;
   const key = latin1Of(comparison.key);
   const operand = operandOf(comparison);
   if (target === CompareTarget.VALUE) {
     const record = store.recordOf(key, store);
-    if (record === undefined) return holdsForMissingKey(comparison);
+    if (record === undefined) return succeedsForMissingKey(comparison);
     return satisfies(result, compareRecordValue(record, operand as Buffer));
   }
   const state = store.keyState(key);
-  if (state === undefined) return holdsForMissingKey(comparison);
+  if (state === undefined) return succeedsForMissingKey(comparison);
   return satisfies(result, compareOperands(numberOf(state, target), operand));
 }
 
@@ -145,7 +145,7 @@ class PathSteps {
   *choose(request: TxnRequest): Steps<TxnPath> {
     let succeeded = true;
     for (const comparison of request.compare) {
-      succeeded = yield* this.#holds(comparison);
+      succeeded = yield* this.#succeeds(comparison);
       if (!succeeded) break;
     }
     const nested: TxnPath[] = [];
@@ -155,7 +155,7 @@ class PathSteps {
     return { succeeded, nested };
   }
 
-  *#holds(comparison: Compare): Steps<boolean> {
+  *#succeeds(comparison: Compare): Steps<boolean> {
     this.#store.counts.ranges++;
     let isEmpty = true;
     for (const segment of this.#segments.of(comparison)) {
@@ -166,19 +166,19 @@ class PathSteps {
         isEmpty &&= found.isEmpty;
       } else {
         const extremes = this.#extremesOf(comparison.target, segment);
-        if (!(yield* this.#holdsIn(extremes, comparison))) return false;
+        if (!(yield* this.#succeedsIn(extremes, comparison))) return false;
         isEmpty &&= extremes.isEmpty;
       }
       this.#slice.read(1);
     }
-    return isEmpty ? holdsForMissingKey(comparison) : true;
+    return isEmpty ? succeedsForMissingKey(comparison) : true;
   }
 
-  *#holdsIn(extremes: Extremes, comparison: Compare): Steps<boolean> {
+  *#succeedsIn(extremes: Extremes, comparison: Compare): Steps<boolean> {
     for (;;) {
       if (this.#slice.isUsedUp) yield;
-      const holds = extremes.holds(comparison);
-      if (holds !== undefined) return holds;
+      const succeeds = extremes.succeeds(comparison);
+      if (succeeds !== undefined) return succeeds;
     }
   }
 

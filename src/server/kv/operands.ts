@@ -73,7 +73,7 @@ export function satisfies(result: CompareResult, order: number): boolean {
  * Whether a comparison holds for a missing key. Such a key has no value, not even an empty one, and its
  * numbers count as zero.
  */
-export function holdsForMissingKey(comparison: Compare): boolean {
+export function succeedsForMissingKey(comparison: Compare): boolean {
   const { target, result } = comparison;
   if (target === CompareTarget.VALUE) return false;
   return satisfies(result, compareOperands(numberOf(NOTHING, target), operandOf(comparison)));
@@ -112,11 +112,11 @@ export class Extremes {
    * Whether a comparison holds for all keys. Undefined if the slice is used up. The extremes decide
    * NOT_EQUAL only for a single key.
    */
-  holds(comparison: Compare): boolean | undefined {
+  succeeds(comparison: Compare): boolean | undefined {
     const operand = operandOf(comparison);
     for (;;) {
-      const holds = this.#decide(comparison, operand);
-      if (holds !== undefined) return holds;
+      const succeeds = this.#decide(comparison, operand);
+      if (succeeds !== undefined) return succeeds;
       if (!this.#searchFurther() && !this.isComplete) return undefined;
     }
   }

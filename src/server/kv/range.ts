@@ -19,7 +19,7 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../proto/generated/etcdserverpb.js';
 import { ChosenRecords } from './chosen-records.js';
-import { HeldRecords } from './held-records.js';
+import { ResponseRecords } from './response-records.js';
 import type { RangeResult, StreamedRange } from './results.js';
 
 /**
@@ -127,7 +127,7 @@ export function* chooseRecords(
   request: RangeRequest,
   state: StateOptions,
   slice: Slice,
-  held = new HeldRecords(false),
+  response = new ResponseRecords(false),
 ): Steps<RangeResult & { readonly records: RecordList }> {
   const cursor = store.openCursor(latin1Of(request.key), latin1Of(request.rangeEnd), state, slice);
   store.counts.ranges++;
@@ -136,14 +136,14 @@ export function* chooseRecords(
   const read = new RangeRead(request, cursor, chosen);
   while (read.readMore()) {
     if (chosen.isFull) yield* chosen.prune();
-    held.update(chosen.records);
-    if (chosen.isFinal) held.checkAnswer();
+    response.update(chosen.records);
+    if (chosen.isFinal) response.checkAnswer();
     if (slice.isUsedUp) yield;
   }
   const records = yield* chosen.finish();
-  held.update(records);
-  held.checkAnswer();
-  held.finishRange();
+  response.update(records);
+  response.checkAnswer();
+  response.finishRange();
   const { more } = read;
   return { kind: 'range', revision: state.revision, records, more, count };
 }

@@ -58,7 +58,7 @@ export class Leadership {
   readonly #dependencies: LeadershipDependencies;
   readonly #electionTimeoutMs: number;
   /** For how many ticks each of these choices has held. */
-  #heldTicks = new Map<string, number>();
+  #chosenTicks = new Map<string, number>();
   /** The number of transfers that are under way. */
   #awaitedCount = 0;
   #failedId = NO_NODE;
@@ -80,16 +80,16 @@ export class Leadership {
     const { node, tests, lapses } = this.#dependencies;
     const keyOf = ({ id, forIds }: Choice): string => `${id} for ${forIds}`;
     const keys = node.isLeader && this.#isFree ? this.#choose({}).map(keyOf) : [];
-    this.#heldTicks = new Map(keys.map((key) => [key, (this.#heldTicks.get(key) ?? 0) + 1]));
+    this.#chosenTicks = new Map(keys.map((key) => [key, (this.#chosenTicks.get(key) ?? 0) + 1]));
     if (keys.length === 0) return;
     tests.ask();
     const [choice] = this.#choose({ isTested: true });
     if (choice === undefined) return;
-    const heldMs = (this.#heldTicks.get(keyOf(choice)) ?? 0) * this.#options.tickMs;
-    const mustWait = (id: bigint): boolean => heldMs <= lapses.patienceMs(id);
-    const hasHeld = heldMs > this.#electionTimeoutMs && !choice.forIds.some(mustWait);
+    const chosenMs = (this.#chosenTicks.get(keyOf(choice)) ?? 0) * this.#options.tickMs;
+    const mustWait = (id: bigint): boolean => chosenMs <= lapses.patienceMs(id);
+    const hasLasted = chosenMs > this.#electionTimeoutMs && !choice.forIds.some(mustWait);
     const isOwnTrouble = choice.reason === 'disk' || choice.reason === 'space';
-    if (isOwnTrouble || hasHeld) void this.#handOver(choice);
+    if (isOwnTrouble || hasLasted) void this.#handOver(choice);
   }
 
   /**

@@ -5,7 +5,7 @@
  * - {@link IncomingSnapshots} receives a leader's snapshot and stages it next to the live backend.
  * - {@link SnapshotInstaller} replaces this member's state with a staged one when Raft accepts it.
  * - {@link recoverStagedBackend} completes that after a crash.
- * - {@link OutgoingSnapshots} sends the current state; {@link LogHolds} keeps the log entries after it.
+ * - {@link OutgoingSnapshots} sends the current state; {@link LogRetention} keeps the log entries after it.
  */
 
 export { SnapshotArrivals } from './arrivals.js';
@@ -15,7 +15,7 @@ export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
 export { IncomingSnapshots, type IncomingStep } from './incoming-snapshots.js';
 export { type InstallStep, SnapshotInstaller } from './install.js';
-export { LogHolds } from './log-holds.js';
+export { LogRetention } from './log-retention.js';
 export { OutgoingSnapshots } from './outgoing-snapshots.js';
 export { PeerFormats } from './peer-formats.js';
 export { recoverStagedBackend } from './recovery.js';

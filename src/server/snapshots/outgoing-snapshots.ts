@@ -15,7 +15,7 @@ import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
 import { FileSnapshot, type SentState } from './file-snapshot.js';
 import { type DatabaseMembership, includesMember } from './frozen-membership.js';
-import type { LogHolds } from './log-holds.js';
+import type { LogRetention } from './log-retention.js';
 import type { PeerFormats } from './peer-formats.js';
 import type { SnapshotTraffic } from './traffic.js';
 
@@ -36,7 +36,7 @@ const FAILURES_BEFORE_CHECK = 1;
 export interface OutgoingSnapshotDependencies {
   readonly scope: Scope;
   readonly backend: Backend;
-  readonly holds: LogHolds;
+  readonly retention: LogRetention;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
   readonly isLinkBroken: (id: NodeId) => boolean;
   readonly logger: Logger;
@@ -218,11 +218,13 @@ export class OutgoingSnapshots {
 
   /** Resolves when the other member has stored it. */
   async #transfer(message: Message, transfer: Transfer): Promise<void> {
-    const { scope, holds, node, traffic } = this.#dependencies;
+    const { scope, retention, node, traffic } = this.#dependencies;
     const { to } = message;
     const { ending } = transfer;
     const forget = scope.onClose(() => ending.abort(scope.signal.reason));
-    const release = holds.hold(message.snapshot?.metadata.index ?? 0, () => node.matchIndex(to));
+    const release = retention.retain(message.snapshot?.metadata.index ?? 0, () =>
+      node.matchIndex(to),
+    );
     let isStored = false;
     this.#transfers.add(transfer);
     traffic.began(to);

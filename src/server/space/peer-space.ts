@@ -4,14 +4,14 @@ import type { Cluster, Member } from '../../membership/index.js';
 import type { ClusterQueries, SpaceReport, SpaceState } from '../../peer/index.js';
 import type { RaftView } from '../../raft/index.js';
 import type { PeerLink } from '../peer-link.js';
-import type { LogHolds } from '../snapshots/index.js';
+import type { LogRetention } from '../snapshots/index.js';
 import type { FreeSpace } from './free-space.js';
 
 const ASK_INTERVAL_MS = 250;
 /** A reader of the WAL that has stood still for this long is not waited for. A restart takes less. */
 export const WAL_PATIENCE_MS = knob('peer-space.WAL_PATIENCE_MS', 15_000, [1000]);
 /** Stands for the backup and the receivers of snapshots. No member has this id. */
-const HOLDS = 0n;
+const RETENTION = 0n;
 /** An etcd does not say, and takes every entry. */
 const OF_ETCD = { state: 'ample', snapshotBytes: Infinity } as const;
 
@@ -22,7 +22,7 @@ export interface PeerSpaceDependencies {
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly node: Pick<RaftView, 'matchIndex' | 'reportedIndex'>;
   readonly freeSpace: Pick<FreeSpace, 'decision'>;
-  readonly holds: Pick<LogHolds, 'lowest'>;
+  readonly retention: Pick<LogRetention, 'lowest'>;
   readonly storage: { oldestIndex(): number };
 }
 
@@ -49,12 +49,12 @@ export class PeerSpace {
 
   /** Asks all that can be reached, unless it has just done so. */
   ask(): void {
-    const { clock, holds } = this.#dependencies;
+    const { clock, retention } = this.#dependencies;
     const pauseMs = clock.nowMs() - this.#askedMs;
     if (pauseMs < ASK_INTERVAL_MS) return;
     if (pauseMs > WAL_PATIENCE_MS.value / 2) this.#known.clear();
     this.#askedMs = clock.nowMs();
-    this.#note(this.#knownOf(HOLDS), holds.lowest);
+    this.#note(this.#knownOf(RETENTION), retention.lowest);
     for (const other of this.all) void this.#askOne(other);
   }
 

@@ -154,7 +154,7 @@ export class CheckedDatabase implements KeyValueStore {
     start: number,
     end: number,
   ): number {
-    if (this.#checksums.holds(prefix, key, keyStart, source, start, end))
+    if (this.#checksums.matches(prefix, key, keyStart, source, start, end))
       return start + HEADER_BYTES;
     throw this.#examined(new RecordDamagedError(prefix, key.subarray(keyStart)));
   }

@@ -36,7 +36,7 @@ export class CommitRecords {
     if (lastKey === undefined) throw new BackendCorruptError('backend: the metadata is missing');
     const chunks: Uint8Array[] = [];
     await metadata.visitAll(CHUNKS, (key, source, start, end) => {
-      if (!this.#checksums.holds(DELETED_PREFIX, key, 0, source, start, end)) {
+      if (!this.#checksums.matches(DELETED_PREFIX, key, 0, source, start, end)) {
         throw new RecordDamagedError(DELETED_PREFIX, key);
       }
       this.#sum ^= storedChecksum(source, start);
@@ -50,7 +50,7 @@ export class CommitRecords {
 
   #read(metadata: Database, key: Buffer): Buffer | undefined {
     const stored = metadata.getSync(key);
-    if (stored === undefined || this.#checksums.holdsFor(key, stored)) {
+    if (stored === undefined || this.#checksums.matchesFor(key, stored)) {
       return stored?.subarray(HEADER_BYTES);
     }
     throw new RecordDamagedError(key[0] as number, key.subarray(1));

@@ -16,7 +16,7 @@ import { LevelDatabase } from './level-database.js';
 import { assertUnlocked, FIRST_KEY, type LevelStore, openLevel } from './level-store.js';
 import {
   checkBeforeOpening,
-  HeldLogs,
+  LinkedLogs,
   listLogs,
   type Manifest,
   ManifestReader,
@@ -71,8 +71,8 @@ async function openWithLogs(
   { disk, logger }: DatabaseDependencies,
 ): Promise<LevelStore> {
   const isNew = !(await disk.exists(join(options.path, 'CURRENT')));
-  const logs = new HeldLogs(manifest);
-  await logs.hold();
+  const logs = new LinkedLogs(manifest);
+  await logs.link();
   const store = await openLevel(options, { mustExist: !isNew, disk }).catch(
     async (error: unknown) => {
       await logs.release();

@@ -2,9 +2,9 @@
 
 import { Level } from 'level';
 import { errorText } from '../../base/errors.js';
+import { replaceAliasInError } from '../anchors.js';
 import type { Disk, PinnedDirectory } from '../disk.js';
 import { reserveDirectory } from '../file-locks.js';
-import { replaceAliasInError } from '../holds.js';
 import { type DatabaseOptions, MAX_TABLE_BYTES } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
 import type { StoreRange, StoreView } from './key-value-store.js';

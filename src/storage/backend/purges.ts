@@ -59,7 +59,7 @@ export class PurgeTraces {
     key: Buffer,
   ): Promise<void> {
     const stored = metadata.getSync(PURGES_KEY);
-    if (stored !== undefined && !this.#checksums.holdsFor(PURGES_KEY, stored)) {
+    if (stored !== undefined && !this.#checksums.matchesFor(PURGES_KEY, stored)) {
       throw new RecordDamagedError(LOCAL_PREFIX, PURGES_KEY.subarray(1));
     }
     const before = decodePurges(stored?.subarray(HEADER_BYTES));
@@ -92,7 +92,7 @@ export class PurgeTraces {
     } catch (error) {
       if (!hasCode(error, 'ENOENT') && !isUnreadable(error)) throw error;
     }
-    const isSound = this.#checksums.holdsFor(PURGES_KEY, bytes);
+    const isSound = this.#checksums.matchesFor(PURGES_KEY, bytes);
     return isSound ? decodeNumber(bytes.subarray(HEADER_BYTES)) : 0;
   }
 }

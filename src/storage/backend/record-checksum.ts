@@ -26,13 +26,13 @@ export class RecordChecksums {
     return target;
   }
 
-  /** Like {@link holds}, for a key with its prefix and a whole stored value. */
-  holdsFor(key: Buffer, stored: Buffer): boolean {
-    return this.holds(key[0] as number, key, 1, stored, 0, stored.length);
+  /** Like {@link matches}, for a key with its prefix and a whole stored value. */
+  matchesFor(key: Buffer, stored: Buffer): boolean {
+    return this.matches(key[0] as number, key, 1, stored, 0, stored.length);
   }
 
   /** Whether the stored value `source[start, end)` is what was written under the key. */
-  holds(
+  matches(
     prefix: number,
     key: Uint8Array,
     keyStart: number,

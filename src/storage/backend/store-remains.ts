@@ -256,7 +256,7 @@ export class StoreRemains {
 
   #verified(write: FoundWrite): Verified | undefined {
     const { key, value, isSound } = write;
-    if (value !== undefined && this.#checksums.holdsFor(key, value)) {
+    if (value !== undefined && this.#checksums.matchesFor(key, value)) {
       return { ...write, value: value.subarray(HEADER_BYTES), checksum: storedChecksum(value) };
     }
     const isPlain =

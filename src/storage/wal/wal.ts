@@ -291,12 +291,12 @@ export class Wal {
     if (maxSegments <= 0) return removed;
     const { disk, logger } = this.#dependencies;
     const present = await listSegments(disk, this.#directory);
-    const heldFrom = this.#segments[0]?.sequence ?? 0;
+    const keptFrom = this.#segments[0]?.sequence ?? 0;
     // The first segment to keep may not have its final name yet. Until then, keep the older ones.
-    if (!present.some((segment) => segment.sequence === heldFrom)) return removed;
+    if (!present.some((segment) => segment.sequence === keptFrom)) return removed;
     for (const segment of present) {
       const isOver = present.length - removed.length > maxSegments || this.sizeBytes > maxBytes;
-      if (!isOver || segment.sequence >= heldFrom) break;
+      if (!isOver || segment.sequence >= keptFrom) break;
       await disk.remove(segment.path);
       this.#endedBytes.delete(segment.sequence);
       removed.push(segment.path);

@@ -223,7 +223,7 @@ export class Connection implements Flushable {
 
   /** Whether an answer is not completely sent yet. */
   get isAnswering(): boolean {
-    return this.#streams.isAnswering || this.#output.heldBytes > 0;
+    return this.#streams.isAnswering || this.#output.bufferedBytes > 0;
   }
 
   #askToReconnect(): void {
@@ -460,7 +460,7 @@ export class Connection implements Flushable {
   #onEndTimeout(): void {
     if (!this.#isEnding) {
       this.#beginDraining();
-    } else if (this.#session.state.isDraining && this.#output.heldBytes > 0) {
+    } else if (this.#session.state.isDraining && this.#output.bufferedBytes > 0) {
       // The last answers may take as long as others; `SlowReaders` ends those that are not read.
       this.#dependencies.timers.schedule(this.#endTimer, LINGER_MS);
     } else {

@@ -44,7 +44,7 @@ export class Output {
   }
 
   /** Size of all output that was not sent yet, including the write in progress. */
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.pendingBytes + (this.#inFlight ? this.#inFlightBytes : 0);
   }
 

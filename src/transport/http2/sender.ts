@@ -120,7 +120,7 @@ export class Sender {
   }
 
   /** The memory that the queued responses take. */
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.queuedBytes - this.#diskBytes;
   }
 
@@ -216,7 +216,7 @@ export class Sender {
 
   /** All streams together have too much queued, so each may add only one message at a time. */
   get #isCrowded(): boolean {
-    return this.heldBytes > this.#limits.maxQueuedResponseBytes || this.#memory.isExceeded();
+    return this.bufferedBytes > this.#limits.maxQueuedResponseBytes || this.#memory.isExceeded();
   }
 
   /** Ends a stream with a status after all queued messages. */

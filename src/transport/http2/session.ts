@@ -311,7 +311,7 @@ export class Session implements FrameSink {
       this.#streams.load >= this.#options.maxConcurrentStreams ||
       this.#streams.isFull ||
       (precedence !== 'first' &&
-        this.#sender.heldBytes > this.#options.limits.maxQueuedResponseBytes * times)
+        this.#sender.bufferedBytes > this.#options.limits.maxQueuedResponseBytes * times)
     ) {
       // The client cannot foresee this.
       this.#guard.countIdleFrame();

@@ -93,7 +93,7 @@ export class StreamTable implements StreamHost {
   /** Reports the memory that the connection uses for its client. */
   countMemory(): void {
     const { memory, sender, output } = this.#dependencies;
-    memory.set(this.#openBytes + this.#inputBytes + sender.heldBytes + output.heldBytes);
+    memory.set(this.#openBytes + this.#inputBytes + sender.bufferedBytes + output.bufferedBytes);
   }
 
   get(id: number): Stream | undefined {
@@ -238,7 +238,7 @@ export class StreamTable implements StreamHost {
     this.reset(stream, ErrorCode.cancel);
   }
 
-  holdInput(deltaBytes: number): boolean {
+  reserveInput(deltaBytes: number): boolean {
     this.#inputBytes += deltaBytes;
     if (this.#inputBytes > this.#maxInputBytes) return false;
     return deltaBytes <= 0 || !this.#dependencies.memory.isExceeded();

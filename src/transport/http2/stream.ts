@@ -23,7 +23,7 @@ export interface StreamHost {
   /** Resets a finished stream whose output could not be sent, or not in time. */
   expire(stream: Stream): void;
   /** Accounts for the memory of incomplete and waiting messages; returns false if the limit is exceeded. */
-  holdInput(deltaBytes: number): boolean;
+  reserveInput(deltaBytes: number): boolean;
   /** Calls `processWaitingInput` in a later turn of the event loop. */
   planReading(stream: Stream): void;
   /** The stream's input was processed, so the client may send more. */
@@ -139,9 +139,9 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
 
   #keepWaiting(bytes: Buffer, start: number, end: number): void {
     this.#input ??= new WaitingInput();
-    const heldBytes = this.#input.capacityBytes;
+    const bufferedBytes = this.#input.capacityBytes;
     this.#input.add(bytes, start, end);
-    if (!this.#host.holdInput(this.#input.capacityBytes - heldBytes)) this.#refuseInput();
+    if (!this.#host.reserveInput(this.#input.capacityBytes - bufferedBytes)) this.#refuseInput();
   }
 
   /** REFUSED_STREAM promises that nothing was processed (RFC 9113 §8.7), and clients then send all messages again. */
@@ -310,14 +310,14 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
   }
 
   #restOfMessage(partial: PartialMessage, bytes: Buffer, from: number, end: number): number {
-    const heldBytes = partial.capacityBytes;
+    const bufferedBytes = partial.capacityBytes;
     const hadPrefix = partial.hasPrefix;
     const at = partial.add(bytes, from, end);
     if (!hadPrefix && partial.hasPrefix && partial.lengthBytes > this.#host.maxReceiveBytes) {
       this.#fail(sizeError(partial.lengthBytes, this.#host.maxReceiveBytes));
       return end;
     }
-    if (!this.#host.holdInput(partial.capacityBytes - heldBytes)) {
+    if (!this.#host.reserveInput(partial.capacityBytes - bufferedBytes)) {
       this.#refuseInput();
       return end;
     }
@@ -329,13 +329,13 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
 
   #dropPartial(): void {
     if (this.#partial === undefined) return;
-    this.#host.holdInput(-this.#partial.capacityBytes);
+    this.#host.reserveInput(-this.#partial.capacityBytes);
     this.#partial = undefined;
   }
 
   #dropInput(): void {
     if (this.#input === undefined) return;
-    this.#host.holdInput(-this.#input.capacityBytes);
+    this.#host.reserveInput(-this.#input.capacityBytes);
     this.#input = undefined;
   }
 

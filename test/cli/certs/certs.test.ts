@@ -12,8 +12,8 @@ import { dirname, join } from 'node:path';
 import test from 'node:test';
 import { shellLine } from '../../../src/base/shell-line.js';
 import { endOf, hostsOf } from '../../../src/cli/certs/ca.js';
-import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
+import { parseSubjects } from '../../../src/cli/certs/subjects.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { checkIssued, readKeyPair } from '../../../src/transport/index.js';
 import { threeMachines } from '../../docs/recipes.js';
@@ -22,7 +22,7 @@ import { Certs, printedCommands, variablesIn } from './run.js';
 
 const DAY_MS = 24 * 3600 * 1000;
 const KEYS = /\.key$/;
-const HOLDERS = parseHolders(['m1=10.0.0.1'], ['root'], []);
+const HOLDERS = parseSubjects(['m1=10.0.0.1'], ['root'], []);
 
 const daysLeft = (certs: Certs, name: string): number =>
   Math.round((endOf(certs.certificate(name)) - Date.now()) / DAY_MS);

@@ -15,8 +15,8 @@ import {
 import test, { type TestContext } from 'node:test';
 import { endOf, hostsOf } from '../../../src/cli/certs/ca.js';
 import { parseDays } from '../../../src/cli/certs/days.js';
-import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
+import { parseSubjects } from '../../../src/cli/certs/subjects.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { type CertificateRequest, signCertificate } from '../../../src/transport/index.js';
 import { NEEDS_SYMLINKS } from '../../support/platforms.js';
@@ -34,7 +34,7 @@ async function madeAt(t: TestContext, daysAgo: number, days: number): Promise<Ce
     { unixMs: Date.now() - daysAgo * DAY_MS, days },
     'kvorum',
   );
-  plan.create(parseHolders(['m1=10.0.0.1'], [], []));
+  plan.create(parseSubjects(['m1=10.0.0.1'], [], []));
   await writeAll(plan.writes);
   return certs;
 }
@@ -205,7 +205,7 @@ test("kube-apiserver's certificate is not taken for a member's", async (t) => {
 });
 
 test('lists are taken with spaces and spare commas', () => {
-  const expected = parseHolders(['m1=a,b', 'm2=c'], [], []);
+  const expected = parseSubjects(['m1=a,b', 'm2=c'], [], []);
   for (const words of [
     ['m1=a,', 'b,', 'm2=c'],
     ['m1=a, b, m2=c,'],
@@ -213,7 +213,7 @@ test('lists are taken with spaces and spare commas', () => {
     ['m1=a,,b\r\nm2=c\r\n'],
     ['m1 = a,b', ',m2=c'],
   ]) {
-    assert.deepEqual(parseHolders(words, [], []), expected, words.join(' '));
+    assert.deepEqual(parseSubjects(words, [], []), expected, words.join(' '));
   }
 });
 
@@ -291,7 +291,7 @@ test('a new CA inside the directory of another gets a warning that names it', as
       { unixMs: Date.now(), days: 365 },
       'kvorum',
     );
-    plan.create(parseHolders(['m2=10.0.0.2'], [], []));
+    plan.create(parseSubjects(['m2=10.0.0.2'], [], []));
     const [warning = ''] = plan.warnings;
     assert.ok(warning.endsWith(`--dir=${certs.directory}`), warning);
   }

@@ -6,8 +6,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { sep } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { getSystemErrorMap } from 'node:util';
-import { parseHolders } from '../../../src/cli/certs/holders.js';
 import { CertificatePlan } from '../../../src/cli/certs/plan.js';
+import { parseSubjects } from '../../../src/cli/certs/subjects.js';
 import { writeAll } from '../../../src/cli/certs/writes.js';
 import { readKeyPair } from '../../../src/transport/index.js';
 import { isWindows } from '../../support/platforms.js';
@@ -61,7 +61,7 @@ test('on FAT, too, the later of two runs at once overwrites no key', async (t) =
   playFat(t);
   const [first = [], second = []] = [1, 2].map(() => {
     const plan = new CertificatePlan(certs.directory, { unixMs: Date.now(), days: 1 }, 'kvorum');
-    plan.create(parseHolders([], ['root'], []));
+    plan.create(parseSubjects([], ['root'], []));
     return plan.writes;
   });
   await writeAll(first);

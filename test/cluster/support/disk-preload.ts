@@ -54,7 +54,7 @@ const faulty =
     else call(descriptor, ...rest);
   };
 
-/** A member reaches its files through descriptors of their directories (`storage/held-disk.ts`). */
+/** A member reaches its files through descriptors of their directories (`storage/anchored-disk.ts`). */
 const realPathOf = (path: string): string =>
   path.replace(/^(\/proc\/self\/fd\/\d+)\/\./, (_, alias) => fs.readlinkSync(alias));
 

@@ -9,8 +9,8 @@ import type { Init } from '../../../src/proto/wire.js';
 import type { OpResult } from '../../../src/server/index.js';
 import { answerTxn } from '../../../src/server/kv/answer.js';
 import { chooseTxnPath, comparesTooMuch, type TxnPath } from '../../../src/server/kv/compare.js';
-import { HeldRecords } from '../../../src/server/kv/held-records.js';
 import { readTxn } from '../../../src/server/kv/read-txn.js';
+import { ResponseRecords } from '../../../src/server/kv/response-records.js';
 import type { TxnTrace } from '../../../src/server/kv/trace.js';
 import { MemoryStore } from '../../mvcc/memory-store.js';
 import { Model } from '../../mvcc/model.js';
@@ -115,7 +115,7 @@ test('a transaction that was applied is not reported as refused if others use al
     return await answerTxn(store, request, carryOut(store, model, request), base);
   };
   await execute([{ requestPut: { key } }]);
-  const others = new HeldRecords(true);
+  const others = new ResponseRecords(true);
   assert.throws(() => others.update({ length: 10_000_000 + 1, fieldBytes: 0 }));
   await assert.rejects(execute([{ requestPut: { key } }, ...reads]), {
     code: GrpcCode.unknown,

@@ -53,7 +53,7 @@ async function restartTruncator(
   test.after(() => wal.close());
   const storage = new MemoryStorage();
   storage.append(entries);
-  const held: { index?: number } = {};
+  const retained: { index?: number } = {};
   const raft = { appliedIndex: Number.POSITIVE_INFINITY, matchIndex: Number.POSITIVE_INFINITY };
   const truncator = new LogTruncator(
     { snapshotCount: 100, catchupEntries: 50, maxWals: 5 },
@@ -71,13 +71,21 @@ async function restartTruncator(
       membership: () => ({ members: [], removedIds: [] }),
       reportedIndex: () => raft.appliedIndex,
       isAwaited: (index) => index > raft.matchIndex,
-      lowestHeldIndex: () => held.index,
+      lowestRetainedIndex: () => retained.index,
     },
     { truncatedIndex, appliedIndex },
   );
   test.after(() => truncator.whenEnded());
   const segments = () => readdirSync(join(dir, 'wal'));
-  return { storage, truncator, held, raft, wal, segments, files: () => readdirSync(snapDirectory) };
+  return {
+    storage,
+    truncator,
+    retained,
+    raft,
+    wal,
+    segments,
+    files: () => readdirSync(snapDirectory),
+  };
 }
 
 describe('applied entries', () => {
@@ -137,9 +145,9 @@ describe('a truncation of the Raft log', () => {
   });
 
   it('holds no more than --max-wals on a disk that reports no size', async (test) => {
-    const { truncator, wal, held, storage } = await createTruncator(test, 300);
+    const { truncator, wal, retained, storage } = await createTruncator(test, 300);
     await fillSegments(wal);
-    held.index = 1;
+    retained.index = 1;
     truncator.truncateIfDue(300, conf(1n));
     await truncator.whenEnded();
     assert.equal(storage.firstIndex(), 181);
@@ -155,12 +163,12 @@ describe('a truncation of the Raft log', () => {
   });
 
   it('keeps the log behind a snapshot that is being sent', async (test) => {
-    const { storage, truncator, held } = await createTruncator(test, 600);
-    held.index = 40;
+    const { storage, truncator, retained } = await createTruncator(test, 600);
+    retained.index = 40;
     truncator.truncateIfDue(300, conf(1n));
     await truncator.whenIdle();
     assert.equal(storage.firstIndex(), 41);
-    delete held.index;
+    delete retained.index;
     truncator.truncateIfDue(500, conf(1n));
     await truncator.whenIdle();
     assert.equal(storage.firstIndex(), 450);

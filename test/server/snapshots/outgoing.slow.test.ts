@@ -9,7 +9,7 @@ import type { OutgoingSnapshot } from '../../../src/peer/index.js';
 import { type Message, MessageType } from '../../../src/raft/index.js';
 import {
   IncomingSnapshots,
-  LogHolds,
+  LogRetention,
   OutgoingSnapshots,
   SnapshotTraffic,
   StagingDirectory,
@@ -49,7 +49,7 @@ async function etcdBackend(test: TestContext): Promise<Backend> {
 async function createSender(test: TestContext) {
   const backend = await etcdBackend(test);
   const clock = new ManualClock();
-  const holds = new LogHolds(clock);
+  const retention = new LogRetention(clock);
   const sent: OutgoingSnapshot[] = [];
   const reports: string[] = [];
   const member = {
@@ -74,7 +74,7 @@ async function createSender(test: TestContext) {
       traffic: new SnapshotTraffic(clock),
       backend,
       scope: clock.scope,
-      holds,
+      retention,
       formats: { takesFiles },
       isLinkBroken: () => member.isLinkBroken,
       node,
@@ -93,7 +93,7 @@ async function createSender(test: TestContext) {
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => sent.length === attempt);
     sent.at(-1)?.closed(error);
-    await until(() => holds.lowest === undefined && clock.timerCount === 1);
+    await until(() => retention.lowest === undefined && clock.timerCount === 1);
   }
   /** Fails one attempt; resolves to the pause after it. */
   async function pauseMsAfter(error: Error): Promise<number> {
@@ -102,7 +102,7 @@ async function createSender(test: TestContext) {
     await reportsAfter(clock, reports, reports.length + 1);
     return clock.nowMs() - startMs;
   }
-  const parts = { backend, clock, holds, member, mute, asked, sent, reports, outgoing };
+  const parts = { backend, clock, retention, member, mute, asked, sent, reports, outgoing };
   return { ...parts, fail, pauseMsAfter };
 }
 
@@ -190,12 +190,12 @@ describe('a snapshot on its way out', () => {
   });
 
   it('is not made for a member that it does not know, or if the state is not there yet', async (test) => {
-    const { clock, sent, reports, outgoing, holds } = await createSender(test);
+    const { clock, sent, reports, outgoing, retention } = await createSender(test);
     outgoing.send(snapshotMessage(12345n, 10));
     outgoing.send(snapshotMessage(MEMBER, database.index + 1));
     await reportsAfter(clock, reports, 2);
     assert.deepEqual(reports.sort(), ['12345 false', `${MEMBER} false`]);
-    assert.deepEqual([sent.length, holds.lowest], [0, undefined]);
+    assert.deepEqual([sent.length, retention.lowest], [0, undefined]);
   });
 
   it('is one to each member and two in all; Raft hears of every one once', async (test) => {
@@ -228,7 +228,7 @@ describe('a snapshot on its way out', () => {
   });
 
   it('is tried again when its receiver has reconnected or its link has healed, unless it cannot fit', async (test) => {
-    const { clock, holds, member, sent, reports, outgoing } = await createSender(test);
+    const { clock, retention, member, sent, reports, outgoing } = await createSender(test);
     /** Fails one attempt. The receiver changes during it, and again three seconds into the pause. */
     const pauseSeconds = async (during = {}, later = {}): Promise<number> => {
       const attempt = sent.length + 1;
@@ -236,7 +236,7 @@ describe('a snapshot on its way out', () => {
       await until(() => sent.length === attempt);
       Object.assign(member, during);
       sent.at(-1)?.closed(new Error('connection closed'));
-      await until(() => holds.lowest === undefined && clock.timerCount === 1);
+      await until(() => retention.lowest === undefined && clock.timerCount === 1);
       let seconds = 0;
       while (reports.length < attempt) {
         if (seconds++ === 3) Object.assign(member, later);
@@ -280,28 +280,28 @@ describe('a snapshot on its way out', () => {
   });
 
   it('keeps the log behind it while it is sent, and then what the member does not have', async (test) => {
-    const { clock, holds, member, sent, reports, outgoing } = await createSender(test);
+    const { clock, retention, member, sent, reports, outgoing } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 17));
-    assert.equal(holds.lowest, 17);
+    assert.equal(retention.lowest, 17);
     await until(() => sent.length === 1);
     clock.advance(60_000);
-    assert.equal(holds.lowest, 17);
+    assert.equal(retention.lowest, 17);
     sent[0]?.closed(undefined);
     await until(() => reports.length === 1);
     // A large store takes minutes to load.
     clock.advance(9 * 60_000);
-    assert.equal(holds.lowest, 17);
+    assert.equal(retention.lowest, 17);
     member.matchIndex = 100;
-    assert.equal(holds.lowest, 100);
+    assert.equal(retention.lowest, 100);
     // The hold lasts while the member gains, and ends when it has stood still for ten minutes.
     clock.advance(2 * 60_000);
-    assert.equal(holds.lowest, 100);
+    assert.equal(retention.lowest, 100);
     clock.advance(10 * 60_000);
-    assert.equal(holds.lowest, undefined);
+    assert.equal(retention.lowest, undefined);
   });
 
   it('ends when the member stops, with every view closed', async (test) => {
-    const { clock, sent, reports, outgoing, holds } = await createSender(test);
+    const { clock, sent, reports, outgoing, retention } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => sent.length === 1);
     clock.scope.close();
@@ -311,7 +311,7 @@ describe('a snapshot on its way out', () => {
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => reports.length === 2);
     assert.deepEqual(reports, [`${MEMBER} false`, `${MEMBER} false`]);
-    assert.equal(holds.lowest, undefined);
+    assert.equal(retention.lowest, undefined);
   });
 });
 
@@ -343,27 +343,27 @@ describe('when the leadership ends', () => {
   });
 
   it('a snapshot on its way ends, and keeps no log', async (test) => {
-    const { sent, holds, outgoing } = await createSender(test);
+    const { sent, retention, outgoing } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => sent.length === 1);
     outgoing.leadershipEnded();
     assert.equal(sent[0]?.signal?.aborted, true);
     sent[0]?.closed(new Error('connection closed'));
     await outgoing.whenIdle();
-    assert.equal(holds.lowest, undefined);
+    assert.equal(retention.lowest, undefined);
   });
 });
 
 describe('holds of the log', () => {
   it('are as low as the lowest, and end by themselves at last', () => {
     const clock = new ManualClock();
-    const holds = new LogHolds(clock);
-    const [first] = [holds.hold(30), holds.hold(20)];
-    assert.equal(holds.lowest, 20);
+    const retention = new LogRetention(clock);
+    const [first] = [retention.retain(30), retention.retain(20)];
+    assert.equal(retention.lowest, 20);
     clock.advance(121 * 60_000);
-    assert.equal(holds.lowest, undefined);
+    assert.equal(retention.lowest, undefined);
     first?.(true);
     first?.(false);
-    assert.equal(holds.lowest, undefined);
+    assert.equal(retention.lowest, undefined);
   });
 });

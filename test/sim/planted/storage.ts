@@ -29,7 +29,7 @@ const { install } = SnapshotInstaller.prototype;
 const { readPiece } = Wal.prototype;
 const openFiles = methodOf(FileSnapshot, 'open');
 const { offer } = StateDonor.prototype;
-const { holds } = RecordChecksums.prototype;
+const { matches } = RecordChecksums.prototype;
 const { save } = IncomingSnapshots.prototype;
 
 const entriesAreClosedTwice = (): (() => void) => {
@@ -206,9 +206,9 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: { ...CUT_OFF, server: { logMemoryBytes: 1, snapshotCount: 1000, electionTicks: 3 } },
   },
   'records of keys are believed, whatever their checksum': {
-    plant: instead(RecordChecksums.prototype, 'holds', {
+    plant: instead(RecordChecksums.prototype, 'matches', {
       value(this: RecordChecksums, ...parameters: Parameters<typeof holds>) {
-        return parameters[0] === BUCKET_PREFIXES.key || holds.apply(this, parameters);
+        return parameters[0] === BUCKET_PREFIXES.key || matches.apply(this, parameters);
       },
     }),
     bias: { ...DAMAGE, faults: { 'a bit of its store turns over': 1 } },

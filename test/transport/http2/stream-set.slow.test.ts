@@ -27,7 +27,7 @@ const HOST: StreamHost = {
   finishNow() {},
   sent() {},
   expire() {},
-  holdInput: () => true,
+  reserveInput: () => true,
   planReading() {},
   inputTaken() {},
   unpack: (message) => message,

@@ -14,8 +14,8 @@ import { checkTables } from './table-check.js';
 import { NewestRecords, type RecordVisitor } from './table-scan.js';
 import { walkTables } from './table-walk.js';
 
-/** See held-logs.ts. */
-const HELD_LOGS = 'held-logs';
+/** See linked-logs.ts. */
+const LINKED_LOGS = 'held-logs';
 
 /** Remembers which files were truncated, removed or renamed, and discards all other changes. */
 export class DryRunDisk implements DatabaseDisk {
@@ -141,11 +141,11 @@ class DryRunDatabase implements Database {
     if (files === undefined) return database;
     await refuseLikeLevelDb(manifest, files);
     await database.#loadTables(files);
-    const held = join(path, HELD_LOGS);
+    const linked = join(path, LINKED_LOGS);
     const logs = (await listLogs(disk, path)).filter(({ number }) => number >= files.logNumber);
     for (const log of [
       ...logs.map(({ name }) => join(path, name)),
-      ...(await listLogs(disk, held)).map(({ name }) => join(held, name)),
+      ...(await listLogs(disk, linked)).map(({ name }) => join(linked, name)),
     ]) {
       for await (const writes of writesOfLog(disk, log)) {
         for (const { key, value } of writes ?? [])

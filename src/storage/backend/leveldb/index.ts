@@ -15,8 +15,8 @@
  * the binding, so they fail if another version of the binding changes the format.
  */
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
-export { HeldLogs } from './held-logs.js';
 export { compareKeys, userKeyOf } from './internal-key.js';
+export { LinkedLogs } from './linked-logs.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';

@@ -44,7 +44,7 @@ export async function verifyTableBytes(table: TableBytes, path: string): Promise
     if (key[0] !== BUCKET_PREFIXES.key || isDeletion(key, keyLength)) return;
     if (!hasChecksum(source, valueStart, valueEnd)) return;
     const revision = entry.keyWithoutBucket(userKeyLength(keyLength));
-    if (checksums.holds(BUCKET_PREFIXES.key, revision, 0, source, valueStart, valueEnd)) return;
+    if (checksums.matches(BUCKET_PREFIXES.key, revision, 0, source, valueStart, valueEnd)) return;
     if (names.size < MAX_NAMED_KEYS) names.add(keyNameOf(entry));
   });
   if (problem === undefined && names.size === 0) return;

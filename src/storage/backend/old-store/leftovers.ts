@@ -38,7 +38,7 @@ export async function countOnce(
   let count = 0;
   let sizeBytes = 0;
   await database.visitAll(KEY_BUCKET, (key, source, start, end) => {
-    if (!checksums.holds(BUCKET_PREFIXES.key, key, 0, source, start, end))
+    if (!checksums.matches(BUCKET_PREFIXES.key, key, 0, source, start, end))
       throw new RecordDamagedError(BUCKET_PREFIXES.key, key);
     count++;
     sizeBytes += key.length + end - start - HEADER_BYTES;

@@ -78,7 +78,7 @@ async function readRecords(
   const headerBytes = hasChecksums ? HEADER_BYTES : 0;
   const get = (key: Buffer): Buffer | undefined => {
     const stored = database.getSync(key);
-    if (stored !== undefined && checksums.holdsFor(key, stored) !== hasChecksums)
+    if (stored !== undefined && checksums.matchesFor(key, stored) !== hasChecksums)
       throw new RecordDamagedError(key[0] as number, key.subarray(1));
     return stored?.subarray(headerBytes);
   };
@@ -89,7 +89,7 @@ async function readRecords(
   for (const bucket of BUCKET_NAMES) {
     const prefix = BUCKET_PREFIXES[bucket];
     await database.visitAll(prefixedRange(bucket), (key, source, start, end) => {
-      const isChecked = checksums.holds(prefix, key, 0, source, start, end);
+      const isChecked = checksums.matches(prefix, key, 0, source, start, end);
       const isSound = isChecked
         ? hasChecksums
         : bucket === 'key'

@@ -3,7 +3,7 @@
  * the process has too many open files, it continues without it and deletes it. The position in a later log would then hide
  * that entries are missing. So each log gets a second path until LevelDB has certainly read it:
  *
- * 1. Before the start, `hold` links the logs to the directory `held-logs`.
+ * 1. Before the start, `link` adds the logs to the directory `held-logs`.
  * 2. After it, LevelDB's file `LOG` shows what it has read. If that is everything, the directory is removed.
  * 3. Otherwise everything in it is written again, in order. The database contains a mixture meanwhile.
  *
@@ -20,7 +20,7 @@ import { logRecords } from './log-records.js';
 import { type LogFile, listLogs, syncLogs } from './logs.js';
 import type { TableSource } from './manifest.js';
 
-const HELD = 'held-logs';
+const LINKED = 'held-logs';
 /** The directory while it is filled, and while it is removed. */
 const INCOMPLETE = 'held-logs.part';
 /** LevelDB starts a new `LOG` each time it is opened. */
@@ -33,7 +33,7 @@ const DELETION = 0;
 const PUT = 1;
 
 /** The logs of one database. Use it once for each start of LevelDB, after the logs are repaired. */
-export class HeldLogs {
+export class LinkedLogs {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #tables: TableSource;
@@ -48,11 +48,11 @@ export class HeldLogs {
   }
 
   /** Keeps what LevelDB will read. Call it right before LevelDB is opened. */
-  async hold(): Promise<void> {
+  async link(): Promise<void> {
     const disk = this.#disk;
     const manifest = await this.#tables.read();
     if (manifest === undefined) return;
-    this.#isInterrupted = await disk.exists(this.#pathOf(HELD));
+    this.#isInterrupted = await disk.exists(this.#pathOf(LINKED));
     // Since then, LevelDB has received nothing but the same data again.
     if (this.#isInterrupted) return;
     const logs = await listLogs(disk, this.#path);
@@ -74,7 +74,7 @@ export class HeldLogs {
     }
     // After a power loss, a damaged log would stop the repair.
     await syncLogs(disk, directory);
-    await disk.rename(directory, this.#pathOf(HELD));
+    await disk.rename(directory, this.#pathOf(LINKED));
   }
 
   /**
@@ -85,17 +85,17 @@ export class HeldLogs {
     const disk = this.#disk;
     if (!this.#isInterrupted && this.#logs.length === 0) return false;
     const wereRead = !this.#isInterrupted && (await this.#wereRead());
-    const held = this.#pathOf(HELD);
+    const linked = this.#pathOf(LINKED);
     if (!wereRead) {
-      for (const { name } of await listLogs(disk, held)) {
-        await writeAgain(await readWholeFile(disk, join(held, name), MAX_LOG_BYTES), store);
+      for (const { name } of await listLogs(disk, linked)) {
+        await writeAgain(await readWholeFile(disk, join(linked, name), MAX_LOG_BYTES), store);
       }
       await syncLogs(disk, this.#path);
     }
     // Its name must be gone at once and for good: written again later, the logs would replace newer data.
     const directory = this.#pathOf(INCOMPLETE);
     await disk.removeTree(directory);
-    await disk.rename(held, directory);
+    await disk.rename(linked, directory);
     await disk.syncDirectory(this.#path);
     await disk.removeTree(directory);
     return !wereRead;
@@ -105,7 +105,7 @@ export class HeldLogs {
   async release(): Promise<void> {
     if (this.#isInterrupted || this.#logs.length === 0) return;
     await this.#disk.removeTree(this.#pathOf(INCOMPLETE));
-    await this.#disk.rename(this.#pathOf(HELD), this.#pathOf(INCOMPLETE));
+    await this.#disk.rename(this.#pathOf(LINKED), this.#pathOf(INCOMPLETE));
     await this.#disk.removeTree(this.#pathOf(INCOMPLETE));
   }
 

@@ -9,8 +9,8 @@ const fstat = promisify(fs.fstat);
 const EXACT = { bigint: true } as const;
 const NOTHING_THERE = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
-export interface Hold {
-  /** A path that leads to the held directory even after a rename. Undefined if the system has none. */
+export interface Anchor {
+  /** A path that leads to the directory even after a rename. Undefined if the system has none. */
   readonly alias: string | undefined;
   /** What a path leads to. An error proves nothing, so it counts as `same`. */
   compare(path: string): Promise<'same' | 'other' | 'missing'>;
@@ -18,16 +18,16 @@ export interface Hold {
   release(): Promise<void>;
 }
 
-/** Undefined if the path cannot be held, for example because it does not exist. */
-export type TakeHold = (path: string) => Promise<Hold | undefined>;
+/** Undefined if the path cannot be opened, for example because it does not exist. */
+export type TakeAnchor = (path: string) => Promise<Anchor | undefined>;
 
 const isSame = (one: fs.BigIntStats, other: fs.BigIntStats): boolean =>
   one.ino === other.ino && one.dev === other.dev;
 
-export const holdsOf =
-  (platform: NodeJS.Platform): TakeHold =>
+export const anchorsOf =
+  (platform: NodeJS.Platform): TakeAnchor =>
   async (path) => {
-    // Windows lets nobody move a directory with open files, and a hold would prevent our own renames.
+    // Windows lets nobody move a directory with open files, and an anchor would prevent our own renames.
     if (platform === 'win32') return undefined;
     const descriptor = await open(path, 'r').catch(() => undefined);
     if (descriptor === undefined) return undefined;
@@ -36,7 +36,7 @@ export const holdsOf =
     try {
       // While it is open, no other file gets its inode's number.
       const own = await fstat(descriptor, EXACT);
-      const compare: Hold['compare'] = async (name) => {
+      const compare: Anchor['compare'] = async (name) => {
         try {
           const found = await stat(name, EXACT);
           // An overlay file system may renumber a directory at its first change.

@@ -4,10 +4,10 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { layoutOf } from '../../src/base/layout.js';
+import { AnchoredDisk } from '../../src/storage/anchored-disk.js';
+import { anchorsOf } from '../../src/storage/anchors.js';
 import { openLevel } from '../../src/storage/backend/level-store.js';
 import { nodeDisk } from '../../src/storage/disk.js';
-import { HeldDisk } from '../../src/storage/held-disk.js';
-import { holdsOf } from '../../src/storage/holds.js';
 import { makeDurableDirectory } from '../../src/storage/make-directory.js';
 import { writeSmallFile } from '../../src/storage/write-blocks.js';
 import { type LogLine, recordingLogger } from '../peer/support/test-member.js';
@@ -38,9 +38,9 @@ async function setUp(t: TestContext, platform = process.platform) {
   const lines: LogLine[] = [];
   const clock = new ManualClock();
   fill(dataDir);
-  const disk = await HeldDisk.open(
+  const disk = await AnchoredDisk.open(
     { dataDir, walDir: '' },
-    { disk: nodeDisk, takeHold: holdsOf(platform), clock, logger: recordingLogger(lines) },
+    { disk: nodeDisk, takeAnchor: anchorsOf(platform), clock, logger: recordingLogger(lines) },
   );
   t.after(() => disk.close());
   await (await disk.open(join(layout.walDirectory, SEGMENT), 'write')).close();

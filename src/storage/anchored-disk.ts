@@ -2,6 +2,7 @@ import { dirname, resolve, sep } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
+import { type Anchor, replaceAliasInError, type TakeAnchor } from './anchors.js';
 import {
   type Disk,
   type DiskFile,
@@ -10,7 +11,6 @@ import {
   type OpenOptions,
   type PinnedDirectory,
 } from './disk.js';
-import { type Hold, replaceAliasInError, type TakeHold } from './holds.js';
 
 /** Reads harm nothing, so they rely on a check of this age. A start opens every table, one after the other. */
 const READ_CHECK_MS = 100;
@@ -20,17 +20,17 @@ const READ_CHECK_MS = 100;
  */
 const ROOT_CHECK_MS = 100;
 
-export interface HeldDiskOptions {
+export interface AnchoredDiskOptions {
   readonly dataDir: string;
   /** `--wal-dir`, or empty. */
   readonly walDir: string;
-  /** False if {@link HeldDisk.pin} must leave a path as it is. */
+  /** False if {@link AnchoredDisk.pin} must leave a path as it is. */
   readonly pins?: boolean;
 }
 
-export interface HeldDiskDependencies {
+export interface AnchoredDiskDependencies {
   readonly disk: Disk;
-  readonly takeHold: TakeHold;
+  readonly takeAnchor: TakeAnchor;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly logger: Pick<Logger, 'warn'>;
 }
@@ -47,35 +47,35 @@ class FilesGoneError extends Error {
  * The disk of a member. Runbooks put a restored directory in place while the old process still runs, and that process
  * must neither change it nor read it as its own.
  *
- * 1. The *roots* are the data directory, `member` and the WAL's directory. They are held open, and every path within
- *    them goes through the hold's alias. So a member whose directory was moved goes on in the moved one, and can create
+ * 1. The *roots* are the data directory, `member` and the WAL's directory. Each is kept open by an *anchor*, and every path within
+ *    them goes through the anchor's alias. So a member whose directory was moved goes on in the moved one, and can create
  *    nothing in one that was deleted.
- * 2. A root may also stay, and get other content. Three *landmarks* reveal that: the open segment is gone, or `backend`
- *    or `snap` is another directory. Then the member's files count as deleted. The same holds for a moved root on a
+ * 2. A root may also stay, and get other content. Three *sentinels* reveal that: the open segment is gone, or `backend`
+ *    or `snap` is another directory. Then the member's files count as deleted. The same goes for a moved root on a
  *    system without aliases.
  * 3. The content may be exchanged between that check and the call. So changes within `backend` and `snap` go through
  *    their own aliases. That is not possible for names directly in a root. So creating a name, purging a segment and
  *    setting a store aside are checked again afterwards, and undone if necessary. Removing a mark or a leftover there
  *    cannot be undone.
  *
- * The member's own renames and removals pass through here, and update the holds.
+ * The member's own renames and removals pass through here, and update the anchors.
  */
-export class HeldDisk implements Disk {
+export class AnchoredDisk implements Disk {
   readonly keepsOpenFiles: boolean;
   readonly pipes?: NonNullable<Disk['pipes']>;
-  readonly #dependencies: HeldDiskDependencies;
+  readonly #dependencies: AnchoredDiskDependencies;
   readonly #disk: Disk;
   readonly #pins: boolean;
   /** The deepest first. All paths in fields are absolute. */
   readonly #roots: readonly string[];
-  readonly #landmarkDirectories: readonly string[];
+  readonly #sentinelDirectories: readonly string[];
   readonly #walDirectory: string;
   #segment: string | undefined;
-  readonly #holds = new Map<string, Hold>();
+  readonly #anchors = new Map<string, Anchor>();
   /** Directories that the member itself has set aside. A call that is under way may still use their aliases. */
-  readonly #formerHolds: Hold[] = [];
-  /** The holds whose path did not exist at the last check. */
-  readonly #missing = new WeakSet<Hold>();
+  readonly #formerAnchors: Anchor[] = [];
+  /** The anchors whose path did not exist at the last check. */
+  readonly #missing = new WeakSet<Anchor>();
   #lastCheck: { readonly atMs: number; readonly loss: Promise<string | undefined> } | undefined;
   #rootsCheckedAtMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
@@ -85,8 +85,8 @@ export class HeldDisk implements Disk {
   #released: Promise<unknown> | undefined;
 
   private constructor(
-    { dataDir, walDir, pins = true }: HeldDiskOptions,
-    dependencies: HeldDiskDependencies,
+    { dataDir, walDir, pins = true }: AnchoredDiskOptions,
+    dependencies: AnchoredDiskDependencies,
   ) {
     this.#pins = pins;
     const layout = layoutOf(resolve(dataDir), walDir && resolve(walDir));
@@ -96,33 +96,33 @@ export class HeldDisk implements Disk {
     this.keepsOpenFiles = this.#disk.keepsOpenFiles === true;
     if (this.#disk.pipes !== undefined) this.pipes = this.#disk.pipes;
     this.#roots = [...roots].sort(deepestFirst);
-    this.#landmarkDirectories = [layout.backendPath, layout.snapDirectory];
+    this.#sentinelDirectories = [layout.backendPath, layout.snapDirectory];
     this.#walDirectory = layout.walDirectory;
   }
 
-  /** Holds the directories that exist. The others are held when the member creates them. */
+  /** Anchors the directories that exist, and the others when the member creates them. */
   static async open(
-    options: HeldDiskOptions,
-    dependencies: HeldDiskDependencies,
-  ): Promise<HeldDisk> {
-    const disk = new HeldDisk(options, dependencies);
-    for (const path of disk.#directories) await disk.#hold(path);
+    options: AnchoredDiskOptions,
+    dependencies: AnchoredDiskDependencies,
+  ): Promise<AnchoredDisk> {
+    const disk = new AnchoredDisk(options, dependencies);
+    for (const path of disk.#directories) await disk.#anchor(path);
     return disk;
   }
 
-  /** Later calls find no files. It does not wait for a call that hangs: that one releases the holds when it ends. */
+  /** Later calls find no files. It does not wait for a call that hangs: that one releases the anchors when it ends. */
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#runningCalls > 0) return;
-    const holds = [...this.#holds.values(), ...this.#formerHolds.splice(0)];
-    this.#holds.clear();
-    this.#released ??= Promise.all(holds.map((hold) => hold.release()));
+    const anchors = [...this.#anchors.values(), ...this.#formerAnchors.splice(0)];
+    this.#anchors.clear();
+    this.#released ??= Promise.all(anchors.map((anchor) => anchor.release()));
     await this.#released;
   }
 
   async findReplaced(): Promise<string | undefined> {
     for (const root of this.#roots.toReversed()) {
-      if ((await this.#holds.get(root)?.compare(root)) === 'other') return root;
+      if ((await this.#anchors.get(root)?.compare(root)) === 'other') return root;
     }
     return await this.#check('write');
   }
@@ -130,10 +130,10 @@ export class HeldDisk implements Disk {
   /** LevelDB gets an alias too, because its threads must not write into a directory that has replaced its own. */
   pin(directory: string): Promise<PinnedDirectory> {
     return this.#call('read', directory, async (located) => {
-      const hold = this.#pins ? await this.#dependencies.takeHold(located) : undefined;
-      const release = async (): Promise<void> => await hold?.release();
+      const anchor = this.#pins ? await this.#dependencies.takeAnchor(located) : undefined;
+      const release = async (): Promise<void> => await anchor?.release();
       await this.#confirm(directory, release);
-      return { path: this.#pins ? (hold?.alias ?? located) : directory, release };
+      return { path: this.#pins ? (anchor?.alias ?? located) : directory, release };
     });
   }
 
@@ -141,7 +141,7 @@ export class HeldDisk implements Disk {
     if (mode === 'read')
       return this.#call('read', path, (located) => this.#disk.open(located, mode, options));
     return this.#call('write', path, (located) =>
-      this.#holdingSegment(path, located, async () => {
+      this.#anchoringSegment(path, located, async () => {
         const file = await this.#disk.open(located, mode, options);
         await this.#confirm(path, async () => {
           try {
@@ -194,12 +194,12 @@ export class HeldDisk implements Disk {
   async makeDirectory(path: string): Promise<void> {
     const absolute = resolve(path);
     // A moved root must not come back empty: "mv" would put the restored one into it.
-    if (this.#roots.includes(absolute) && this.#holds.has(absolute)) return;
+    if (this.#roots.includes(absolute) && this.#anchors.has(absolute)) return;
     await this.#call('name', path, async (located) => {
       const isNew = this.#directories.includes(absolute) && !(await this.#disk.exists(located));
       if (isNew) await this.#releaseWithin(absolute);
       await this.#disk.makeDirectory(located);
-      if (this.#directories.includes(absolute)) return await this.#hold(absolute);
+      if (this.#directories.includes(absolute)) return await this.#anchor(absolute);
       await this.#confirm(path, async () => {
         if ((await this.#disk.readDirectory(located)).length === 0)
           await this.#disk.removeTree(located);
@@ -210,14 +210,14 @@ export class HeldDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     const move = async (source: string, target: string): Promise<void> => {
       await this.#disk.rename(source, target);
-      // Only the rename of a landmark needs confirming: other sources in a root are temporary, so a restored copy lacks
+      // Only the rename of a sentinel needs confirming: other sources in a root are temporary, so a restored copy lacks
       // them. Undoing it is safe, because a rename cannot replace a directory that has content.
-      if (this.#landmarkDirectories.includes(resolve(from)))
+      if (this.#sentinelDirectories.includes(resolve(from)))
         await this.#confirm(from, () => this.#disk.rename(target, source));
     };
     await this.#call('name', from, (source) =>
       this.#locating('name', to, (target) =>
-        this.#holdingSegment(to, source, () =>
+        this.#anchoringSegment(to, source, () =>
           this.#changingNames([from, to], () => move(source, target)),
         ),
       ),
@@ -248,7 +248,7 @@ export class HeldDisk implements Disk {
 
   /** Parents come first. */
   get #directories(): string[] {
-    return [...this.#roots.toReversed(), ...this.#landmarkDirectories];
+    return [...this.#roots.toReversed(), ...this.#sentinelDirectories];
   }
 
   async #call<T>(use: Use, path: string, work: (located: string) => Promise<T>): Promise<T> {
@@ -263,7 +263,7 @@ export class HeldDisk implements Disk {
       this.#runningCalls--;
       if (this.#isClosed) await this.close();
       else if (this.#runningCalls === 0)
-        for (const hold of this.#formerHolds.splice(0)) await hold.release();
+        for (const anchor of this.#formerAnchors.splice(0)) await anchor.release();
     }
   }
 
@@ -320,13 +320,13 @@ export class HeldDisk implements Disk {
    */
   #locate(path: string, use: Use): string | undefined {
     const isChange = use === 'write' || use === 'name';
-    for (const held of isChange ? this.#directories.toSorted(deepestFirst) : this.#roots) {
-      const hold = this.#holds.get(held);
-      if (hold?.alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, held))
+    for (const anchored of isChange ? this.#directories.toSorted(deepestFirst) : this.#roots) {
+      const anchor = this.#anchors.get(anchored);
+      if (anchor?.alias === undefined || !isWithin(use === 'name' ? dirname(path) : path, anchored))
         continue;
       // To reads, a store that was moved away looks damaged. Refuse changes, so that it is not marked as damaged.
-      if (this.#missing.has(hold) && !this.#roots.includes(held)) throw goneError(held);
-      return hold.alias + path.slice(held === sep ? 0 : held.length);
+      if (this.#missing.has(anchor) && !this.#roots.includes(anchored)) throw goneError(anchored);
+      return anchor.alias + path.slice(anchored === sep ? 0 : anchored.length);
     }
     return undefined;
   }
@@ -340,9 +340,9 @@ export class HeldDisk implements Disk {
     this.#isChecking = true;
     const areRootsDue = atMs - this.#rootsCheckedAtMs >= ROOT_CHECK_MS;
     if (areRootsDue) this.#rootsCheckedAtMs = atMs;
-    const checks = [...this.#holds]
+    const checks = [...this.#anchors]
       .filter(([path, { alias }]) => areRootsDue || !(alias && this.#roots.includes(path)))
-      .map(([path, hold]) => this.#lossOf(path, hold));
+      .map(([path, anchor]) => this.#lossOf(path, anchor));
     const loss = Promise.all(checks).then((paths) => {
       this.#isChecking = false;
       return paths.find((path) => path !== undefined);
@@ -351,15 +351,15 @@ export class HeldDisk implements Disk {
     return loss;
   }
 
-  async #lossOf(path: string, hold: Hold): Promise<string | undefined> {
+  async #lossOf(path: string, anchor: Anchor): Promise<string | undefined> {
     const isRoot = this.#roots.includes(path);
-    const found = await hold.compare(isRoot ? path : (this.#locate(path, 'name') ?? path));
-    if (found === 'missing') this.#missing.add(hold);
-    else this.#missing.delete(hold);
+    const found = await anchor.compare(isRoot ? path : (this.#locate(path, 'name') ?? path));
+    if (found === 'missing') this.#missing.add(anchor);
+    else this.#missing.delete(anchor);
     // The member itself may have changed the name meanwhile.
-    if (found === 'same' || this.#holds.get(path) !== hold) return undefined;
+    if (found === 'same' || this.#anchors.get(path) !== anchor) return undefined;
     // A missing store is damage, which the member repairs.
-    if (found === 'missing' && this.#landmarkDirectories.includes(path)) return undefined;
+    if (found === 'missing' && this.#sentinelDirectories.includes(path)) return undefined;
     if (!this.#hasWarned) {
       this.#hasWarned = true;
       this.#dependencies.logger.warn(
@@ -368,14 +368,14 @@ export class HeldDisk implements Disk {
         { path },
       );
     }
-    return isRoot && hold.alias !== undefined ? undefined : path;
+    return isRoot && anchor.alias !== undefined ? undefined : path;
   }
 
-  /** Runs a rename or removal of the member's own, and holds what has the names afterwards. */
+  /** Runs a rename or removal of the member's own, and anchors what has the names afterwards. */
   async #changingNames(paths: readonly string[], change: () => Promise<void>): Promise<void> {
     const changed = paths.map((path) => resolve(path));
     for (const path of changed) {
-      const found = await this.#holds.get(path)?.compare(this.#locate(path, 'name') ?? path);
+      const found = await this.#anchors.get(path)?.compare(this.#locate(path, 'name') ?? path);
       if (found === 'other') throw goneError(path);
     }
     for (const path of changed) await this.#releaseWithin(path);
@@ -383,7 +383,7 @@ export class HeldDisk implements Disk {
       await change();
     } finally {
       for (const directory of this.#directories) {
-        if (changed.some((path) => isWithin(directory, path))) await this.#hold(directory);
+        if (changed.some((path) => isWithin(directory, path))) await this.#anchor(directory);
       }
     }
   }
@@ -393,42 +393,42 @@ export class HeldDisk implements Disk {
   }
 
   /**
-   * Runs `change`, and holds the file if `name` is a segment. The WAL opens only its newest segment for writing, and
-   * names a new one by a rename. The hold is taken at `source` before the change, because afterwards the name may
+   * Runs `change`, and anchors the file if `name` is a segment. The WAL opens only its newest segment for writing, and
+   * names a new one by a rename. The anchor is taken at `source` before the change, because afterwards the name may
    * already lead into a restored copy.
    */
-  async #holdingSegment<T>(name: string, source: string, change: () => Promise<T>): Promise<T> {
+  async #anchoringSegment<T>(name: string, source: string, change: () => Promise<T>): Promise<T> {
     const path = resolve(name);
     if (!this.#isSegment(path)) return await change();
-    const hold = await this.#dependencies.takeHold(source);
+    const anchor = await this.#dependencies.takeAnchor(source);
     const result = await change().catch(async (error: unknown) => {
-      await hold?.release();
+      await anchor?.release();
       throw error;
     });
     const former = this.#segment;
     this.#segment = path;
-    await this.#keep(path, hold);
+    await this.#keep(path, anchor);
     if (former !== undefined && former !== path) await this.#releaseWithin(former);
-    await this.#hold(this.#walDirectory);
+    await this.#anchor(this.#walDirectory);
     return result;
   }
 
-  async #hold(path: string): Promise<void> {
-    if (this.#holds.has(path)) return;
-    await this.#keep(path, await this.#dependencies.takeHold(this.#locate(path, 'name') ?? path));
+  async #anchor(path: string): Promise<void> {
+    if (this.#anchors.has(path)) return;
+    await this.#keep(path, await this.#dependencies.takeAnchor(this.#locate(path, 'name') ?? path));
   }
 
-  async #keep(path: string, hold: Hold | undefined): Promise<void> {
-    if (this.#holds.has(path)) await hold?.release();
-    else if (hold !== undefined) this.#holds.set(path, hold);
+  async #keep(path: string, anchor: Anchor | undefined): Promise<void> {
+    if (this.#anchors.has(path)) await anchor?.release();
+    else if (anchor !== undefined) this.#anchors.set(path, anchor);
   }
 
   async #releaseWithin(directory: string): Promise<void> {
-    const released = [...this.#holds].filter(([path]) => isWithin(path, directory));
-    for (const [path] of released) this.#holds.delete(path);
-    for (const [, hold] of released) {
-      if (hold.alias !== undefined) this.#formerHolds.push(hold);
-      else await hold.release();
+    const released = [...this.#anchors].filter(([path]) => isWithin(path, directory));
+    for (const [path] of released) this.#anchors.delete(path);
+    for (const [, anchor] of released) {
+      if (anchor.alias !== undefined) this.#formerAnchors.push(anchor);
+      else await anchor.release();
     }
   }
 }

@@ -4,9 +4,9 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { layoutOf } from '../../src/base/layout.js';
+import { AnchoredDisk } from '../../src/storage/anchored-disk.js';
+import { anchorsOf, type TakeAnchor } from '../../src/storage/anchors.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
-import { HeldDisk } from '../../src/storage/held-disk.js';
-import { holdsOf, type TakeHold } from '../../src/storage/holds.js';
 import { writeBlocks, writeSmallFile } from '../../src/storage/write-blocks.js';
 import { recordingLogger } from '../peer/support/test-member.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -68,17 +68,19 @@ async function setUp(t: TestContext, system: Disk = nodeDisk) {
   const { open, exists, makeDirectory, readDirectory, rename, link, remove, removeTree } = system;
   const calls = { open, exists, makeDirectory, readDirectory, rename, link, remove, removeTree };
   const steps = Object.entries(calls).map(([name, call]) => [name, stepped(call as never)]);
-  const takeHold: TakeHold = stepped(async (path) => {
-    const hold = await holdsOf(process.platform)(path);
-    return hold && { ...hold, compare: (name) => hold.compare(name).finally(() => hooks.looked()) };
+  const takeAnchor: TakeAnchor = stepped(async (path) => {
+    const anchor = await anchorsOf(process.platform)(path);
+    return (
+      anchor && { ...anchor, compare: (name) => anchor.compare(name).finally(() => hooks.looked()) }
+    );
   });
   const clock = new ManualClock();
   fill(live, 'own');
-  const disk = await HeldDisk.open(
+  const disk = await AnchoredDisk.open(
     { dataDir: at('data'), walDir: at('wal') },
     {
       disk: { ...system, ...Object.fromEntries(steps) },
-      takeHold,
+      takeAnchor,
       clock,
       logger: recordingLogger([]),
     },
@@ -231,19 +233,22 @@ test("the copy's file is not taken for the one just created", ALIASES, async (t)
 test('a check that has looked before the exchange confirms no change', ALIASES, async (t) => {
   const member = await setUp(t);
   const { disk, hooks, clock } = member;
-  const held: (() => void)[] = [];
+  const waiting: (() => void)[] = [];
   let other: Promise<unknown> | undefined;
   hooks.step = async () => {
     hooks.step = () => {};
-    hooks.looked = () => new Promise<void>((resolve) => held.push(resolve));
+    hooks.looked = () => new Promise<void>((resolve) => waiting.push(resolve));
     clock.advance(1000);
     other = disk.exists(member.sizeFile);
-    await waitUntil('a look at the three roots and the three landmarks', () => held.length === 6);
+    await waitUntil(
+      'a look at the three roots and the three sentinels',
+      () => waiting.length === 6,
+    );
     hooks.looked = () => {};
     exchangeAll(member, temporaryDirectory(t));
     // The other call's check ends only after the file has been created in the copy.
     hooks.step = () => {
-      for (const resolve of held) setImmediate(resolve);
+      for (const resolve of waiting) setImmediate(resolve);
     };
   };
   await assert.rejects(disk.open(member.sizeFile, 'create'), GONE);
@@ -269,11 +274,11 @@ test('a WAL within `snap` is found again when that is put back', ALIASES, async 
   fill(snapDirectory, 'own', [segment(0)]);
   // Each check comes so late that it compares the roots too.
   let nowMs = 0;
-  const disk = await HeldDisk.open(
+  const disk = await AnchoredDisk.open(
     { dataDir, walDir: join(snapDirectory, 'wal') },
     {
       disk: nodeDisk,
-      takeHold: holdsOf(process.platform),
+      takeAnchor: anchorsOf(process.platform),
       clock: { nowMs: () => (nowMs += 100) },
       logger: recordingLogger([]),
     },

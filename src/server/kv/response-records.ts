@@ -10,21 +10,21 @@ export const MAX_ANSWER_BYTES = 2_147_483_647;
  * to this process. A transaction of a few hundred bytes can request the whole store a thousand times.
  * Finished responses are passed to the client's connection, which has its own limit.
  */
-export const MAX_HELD_BYTES = availableMemoryBytes() / 4;
+export const MAX_TXN_READ_BYTES = availableMemoryBytes() / 4;
 
 /** Limit of the number of these records: the lists take 120 MB, and reading them takes seconds. */
-export const MAX_HELD_RECORDS = 10_000_000;
+export const MAX_TXN_READ_RECORDS = 10_000_000;
 
-type Held = Pick<RecordList, 'length' | 'fieldBytes'>;
-const NOTHING: Held = { length: 0, fieldBytes: 0 };
+type Size = Pick<RecordList, 'length' | 'fieldBytes'>;
+const NOTHING: Size = { length: 0, fieldBytes: 0 };
 
 const TOO_MUCH = 'transactions read more at a time than fits into memory';
 
 /** The total of all transactions. */
 const all = { bytes: 0, records: 0 };
 
-/** The records that one response holds until it is complete. */
-export class HeldRecords {
+/** The records that one response keeps in memory until it is complete. */
+export class ResponseRecords {
   readonly #isTxn: boolean;
   readonly #isWritten: boolean;
   #bytes = 0;
@@ -45,7 +45,7 @@ export class HeldRecords {
    * Reports the current size of the range being read. If the limit is exceeded, throws RpcError ResourceExhausted, or
    * Unknown for a transaction that was applied.
    */
-  update({ length, fieldBytes }: Held): void {
+  update({ length, fieldBytes }: Size): void {
     const records = length - this.#last.length;
     const bytes = fieldBytes - this.#last.fieldBytes;
     this.#last = { length, fieldBytes };
@@ -54,7 +54,7 @@ export class HeldRecords {
     if (!this.#isTxn) return;
     all.records += records;
     all.bytes += bytes;
-    if (records > 0 && (all.records > MAX_HELD_RECORDS || all.bytes > MAX_HELD_BYTES)) {
+    if (records > 0 && (all.records > MAX_TXN_READ_RECORDS || all.bytes > MAX_TXN_READ_BYTES)) {
       if (!this.#isWritten) throw exhausted(`etcdserver: ${TOO_MUCH}`);
       const text = `etcdserver: the transaction was applied, but has no response: ${TOO_MUCH}`;
       throw new RpcError(GrpcCode.unknown, text);

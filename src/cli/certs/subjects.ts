@@ -4,7 +4,7 @@ import { goQuote } from '../../base/go/text.js';
 import { UsageError } from '../framework/arguments.js';
 
 /** Whom a certificate is for. An anonymous client's certificate names no user. */
-export interface Holder {
+export interface Subject {
   readonly kind: 'member' | 'client' | 'anonymous';
   readonly name: string;
   /** IP addresses and DNS names; only members have any. Other members dial the first. */
@@ -31,28 +31,28 @@ const EXAMPLE = 'm1=10.0.0.1';
  * `members` are words like `m1=10.0.0.1,db.example.com`, or a value of `--initial-cluster`.
  * @throws UsageError
  */
-export function parseHolders(
+export function parseSubjects(
   members: readonly string[],
   clients: readonly string[],
   anonymous: readonly string[],
-): Holder[] {
-  const holders: Holder[] = [
+): Subject[] {
+  const subjects: Subject[] = [
     ...parseMembers(members),
     ...clients.map((name) => ({ kind: 'client' as const, name, hosts: [] })),
     ...anonymous.map((name) => ({ kind: 'anonymous' as const, name, hosts: [] })),
   ];
-  if (holders.length === 0) throw new UsageError(`name a member, as in ${EXAMPLE}, or a --client`);
+  if (subjects.length === 0) throw new UsageError(`name a member, as in ${EXAMPLE}, or a --client`);
   if (clients.includes(MEMBER_COMMON_NAME)) {
     throw new UsageError(`a client named ${MEMBER_COMMON_NAME} could join as a member`);
   }
   const seen = new Set<string>();
-  for (const { kind, name } of holders) {
+  for (const { kind, name } of subjects) {
     checkName(name, kind === 'member' ? NAME : CLIENT_NAME);
     // Some file systems ignore the case.
     if (seen.has(name.toLowerCase())) throw new UsageError(`the name ${name} is given twice`);
     seen.add(name.toLowerCase());
   }
-  return holders;
+  return subjects;
 }
 
 function checkName(name: string, pattern: RegExp): void {
@@ -70,8 +70,8 @@ export function itemsOf(list: string): string[] {
   return items.length > 0 ? items : [''];
 }
 
-function parseMembers(words: readonly string[]): Holder[] {
-  const members = new Map<string, Holder>();
+function parseMembers(words: readonly string[]): Subject[] {
+  const members = new Map<string, Subject>();
   let name: string | undefined;
   for (const word of words) {
     // A variable in quotes may hold several members, separated by spaces or lines.
