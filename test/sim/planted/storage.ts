@@ -207,7 +207,7 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'records of keys are believed, whatever their checksum': {
     plant: instead(RecordChecksums.prototype, 'matches', {
-      value(this: RecordChecksums, ...parameters: Parameters<typeof holds>) {
+      value(this: RecordChecksums, ...parameters: Parameters<typeof matches>) {
         return parameters[0] === BUCKET_PREFIXES.key || matches.apply(this, parameters);
       },
     }),
