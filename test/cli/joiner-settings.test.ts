@@ -19,7 +19,7 @@ const M1: Variables = {
   ETCD_ADVERTISE_CLIENT_URLS: 'http://10.0.0.1:2379',
 };
 
-/** The settings of m2, if m1 runs with `running`. `isOld`: it reports as kvorum 0.6 does. */
+/** The settings of m2, if m1 runs with `running`. `isOld`: it names some settings without their values. */
 async function joinerOf(
   running: Variables,
   { url = 'http://10.0.0.2:2380', path = 'm2.env', given = {}, isOld = false } = {},
@@ -178,7 +178,7 @@ test('one CA does not take the place of two', async (t) => {
   assert.equal(variables.ETCD_TRUSTED_CA_FILE, '/etc/etcd/tls/ca.crt');
 });
 
-test('a member of 0.6 names its own settings, and their values are asked for', async () => {
+test('the values of settings that a member only names are asked for', async () => {
   const running = { ETCD_LEADER_PRIORITY: '1', ETCD_LISTEN_METRICS_URLS: 'http://127.0.0.1:2381' };
   assert.deepEqual(await asked(running, { isOld: true }), [
     'ETCD_ADVERTISE_CLIENT_URLS',

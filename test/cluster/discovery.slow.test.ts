@@ -56,7 +56,7 @@ async function memberNames(member: Member): Promise<string[]> {
   }
 }
 
-test('three members find together through another cluster, a fourth finds no room', async (t) => {
+test('three members find together through another cluster, a fourth finds it full', async (t) => {
   const service = await startMember(t);
   const client = new EtcdClient(service.clientAddress);
   t.after(() => client.close());

@@ -102,7 +102,7 @@ async function status(
 }
 
 for (const transport of ['native', 'grpc-js']) {
-  test(`a member without room sends the clients of etcd's library away, over ${transport}`, async (context) => {
+  test(`a member without free space sends the clients of etcd's library away, over ${transport}`, async (context) => {
     const etcdctl = requireProgram(context, 'etcdctl');
     const subject =
       etcdctl && (await start(context, [`--experimental-grpc-transport=${transport}`]));
@@ -171,7 +171,7 @@ for (const freeMib of [10, 0]) {
   });
 }
 
-for (const ending of ['gets room', 'is stopped']) {
+for (const ending of ['gets free space', 'is stopped']) {
   test(`the leader's disk fills at once under writes, and then it ${ending}`, async (context) => {
     const subject = await start(context);
     if (subject === undefined) return;

@@ -122,7 +122,7 @@ test('keys that would outgrow the memory are refused, and deleting them helps', 
   const all = { key: Buffer.from('keys/'), rangeEnd: Buffer.from('keys0'), countOnly: true };
   assert.equal((await client.call(KV.methods.range, all)).count, count);
   await deleteAndCompact(client, 'keys');
-  await waitUntil('room', () => client.put('k', 'v').then(Boolean, () => false));
+  await waitUntil('capacity', () => client.put('k', 'v').then(Boolean, () => false));
 });
 
 /** A way to a peer port on which snapshots wait until they are let through. */

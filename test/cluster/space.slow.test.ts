@@ -15,7 +15,7 @@ const QUOTA_BYTES = 4 * 1024 * 1024;
 const VALUE = 'v'.repeat(64 * 1024);
 const SPACE_EXCEEDED = /database space exceeded/;
 
-/** Puts until there is no room. */
+/** Puts until there is no free space. */
 async function fill(client: EtcdClient): Promise<void> {
   for (let number = 0; number < 1000; number++) {
     try {
@@ -38,10 +38,10 @@ async function canPut(client: EtcdClient): Promise<boolean> {
   }
 }
 
-async function waitForRoom(client: EtcdClient): Promise<void> {
+async function waitForSpace(client: EtcdClient): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   while (!(await canPut(client))) {
-    assert.ok(performance.now() < deadlineMs, 'there is room, but no write may use it');
+    assert.ok(performance.now() < deadlineMs, 'there is space, but no write may use it');
     await setTimeout(200);
   }
 }
@@ -65,7 +65,7 @@ for (const { title, size, quotas } of cases) {
       rangeEnd: Buffer.from('large0'),
     });
     await client.call(KV.methods.compact, { revision: header?.revision ?? 0 });
-    await waitForRoom(client);
+    await waitForSpace(client);
     const { alarms } = await client.call(Maintenance.methods.alarm, { action: 0 });
     assert.deepEqual(alarms, []);
   });
@@ -92,7 +92,7 @@ test('the alarm of a full member ends with its removal, also if it comes only th
   assert.ok(first !== undefined && full !== undefined);
   await fill(full.client);
   await cluster.remove(full);
-  await waitForRoom(first.client);
+  await waitForSpace(first.client);
   const late = { action: 1, memberId: full.id, alarm: 1 } as const;
   // The members check every two seconds, so one of them may end the alarm before the put arrives.
   for (let attempt = 1; ; attempt++) {
@@ -100,7 +100,7 @@ test('the alarm of a full member ends with its removal, also if it comes only th
     if (!(await canPut(first.client))) break;
     assert.ok(attempt < 10, 'the late alarm does not stop writes');
   }
-  await waitForRoom(first.client);
+  await waitForSpace(first.client);
 });
 
 test('an alarm that a client has raised stays while the member checks its space', async (context) => {

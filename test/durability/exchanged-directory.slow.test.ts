@@ -112,7 +112,7 @@ const remove = (path: string): void => fs.rmSync(path, { recursive: true });
 const entriesOf = (directory: string): string[] =>
   fs.readdirSync(directory).map((name) => join(directory, name));
 
-/** Ways to make room in `live` for a copy. All but the first keep some directories. */
+/** Ways to make space in `live` for a copy. All but the first keep some directories. */
 const CLEARINGS: Record<string, (live: string, old: string) => void> = {
   'deleting the directories': (live) => entriesOf(live).forEach(remove),
   'emptying member and --wal-dir': (live) =>
@@ -159,7 +159,7 @@ test('a member that finds damage in its moved store does not repair the restored
   assert.deepEqual(contentOf(at('live')), restored);
 });
 
-test('the sync mark that 0.4.0 has written into a restored directory is removed', async (t) => {
+test('a sync mark that the replaced member has written into a restored directory is removed', async (t) => {
   const dataDir = join(temporaryDirectory(t), 'data');
   fs.cpSync(RESTORED, dataDir, { recursive: true });
   fs.writeFileSync(syncMarkPath(layoutOf(dataDir).walDirectory), new SyncMark(3, 4096).encode());

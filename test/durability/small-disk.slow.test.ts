@@ -81,7 +81,7 @@ for (const hasWalDisk of [true, false]) {
 }
 
 for (const rewriter of ['defrag', 'a compaction']) {
-  test(`beside a snapshot that is being read, ${rewriter} leaves the room to the writers`, async (context) => {
+  test(`beside a snapshot that is being read, ${rewriter} leaves the space to the writers`, async (context) => {
     const subject = await start(context, { hasWalDisk: true });
     if (subject === undefined) return;
     await subject.write(150, 150);
@@ -129,7 +129,7 @@ for (const sizeMib of [24, 150]) {
     const { header, deleted } = await client.call(KV.methods.deleteRange, ALL);
     assert.ok(
       deleted / PUTS_PER_MB > 0.4 * sizeMib,
-      `the WAL has left room for only ${deleted} keys`,
+      `the WAL has left free space for only ${deleted} keys`,
     );
     await subject.compact(header?.revision);
     await until(() => member.output.includes('clearing the NOSPACE alarm'));

@@ -150,7 +150,7 @@ interface StreamRequest {
 
 const REQUESTS: Record<string, StreamRequest> = {
   'a member or a proxy': {},
-  'kvorum 0.3.0, which asks for no chunks': { header: NO_CHUNKS },
+  'a reader that asks for no chunks': { header: NO_CHUNKS },
   'a request behind another': { before: PROBE },
   'a proxy with HTTP/1.0': { version: '1.0' },
 };

@@ -276,7 +276,7 @@ for (const commit of COMMITS) {
         assert.deepEqual((await timelineIn(name)).ancestors, [timelineId], name);
       }
     });
-    // From 0.4.0 on, nobody yields to a restore, and a restore records a hash.
+    // After the sixth, nobody yields to a restore, and a restore records a hash.
     if (commit === 'cf445dfd') {
       await t.test('a member that has yielded to a restore stays stopped', (t) =>
         assertYielded(t, at('yielded'), recorded),

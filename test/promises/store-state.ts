@@ -57,7 +57,7 @@ export const STORED_STATES = {
   },
 } satisfies Record<string, { title: string; state: StoreState }>;
 
-/** Only early 0.3.0 purges in a physical compaction, and migrates with a filler. */
+/** Only this commit purges in a physical compaction, and migrates with a filler. */
 export const statesOf = (commit: string): (keyof typeof STORED_STATES)[] =>
   commit === '0a10b94b'
     ? ['listed', 'purged', 'migrating', 'separating']

@@ -127,7 +127,7 @@ for (const [source, server] of Object.entries({ log: {}, snapshot: SHORT_LOG }))
   });
 }
 
-test('a size file of kvorum 0.2 counts until a size is logged', async () => {
+test('a size file without a position counts until a size is logged', async () => {
   const { cluster, at, hook, members } = await serving(5);
   const write = async (number: number, size: string) => {
     at(number).kill();

@@ -175,7 +175,7 @@ test('… nor when the member starts again after a full disk, while the others a
   await assertWaitsOrExits(cluster, a, 100);
 });
 
-/** kvorum 0.3 and 0.4 write these two fields at every start, whatever the file had. */
+/** The oldest files have only these two fields. */
 async function writeTimelineFileAsEarlier({ disk }: { disk: Disk }): Promise<void> {
   const layout = layoutOf(DATA_DIR);
   const { timeline, restoredRevision } =

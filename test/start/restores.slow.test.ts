@@ -103,7 +103,7 @@ test('an empty member that joins and an empty initial member both get the restor
   assert.deepEqual(await cluster.keysAt(c), ['kept']);
 });
 
-test('so do members of 0.4.0, which do not say that they are empty', async (context) => {
+test('so do members that do not say that they are empty', async (context) => {
   const cluster = await restoredOnA('abc', 'snapshot');
   const { standing } = ClusterQueries.prototype;
   context.mock.method(

@@ -61,7 +61,7 @@ describe('a file of keys', () => {
 
   for (const [name, file] of Object.entries({
     'with CRLF and empty lines': EXPORT.replaceAll('\n', '\r\n\r\n'),
-    'as kvorum 0.2 wrote it': EXPORT.replace(/,"(?:encoding|ascii)":[^}]*/g, ''),
+    'without its optional fields': EXPORT.replace(/,"(?:encoding|ascii)":[^}]*/g, ''),
     'with escapes': EXPORT.replace('ü', '\\u00fc').replace('✓', '\\u2713'),
     'after a log line': `{"level":"warn","ts":"","msg":"unrecognized variable"}\r\n${EXPORT}`,
     'of one get for each key': responseOf(KVS[0]) + responseOf(KVS[1]),

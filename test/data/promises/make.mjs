@@ -281,7 +281,7 @@ await end(member, 'SIGTERM', 'stopped');
 if (hasWitness) await makePair();
 if (hasMoves) await makeMoved();
 const hasTimelineIds = existsSync(join(folder, 'stopped/member/timeline'));
-/** 0.3.0 with timeline ids is the last version that yields to a restore. */
+/** Only cf445dfd yields to a restore. */
 const yields = run('kvorum', ['version']).includes('kvorum 0.3.0') && hasTimelineIds;
 if (yields) await makeYielded();
 /** From data format 3 on. */
@@ -290,7 +290,7 @@ if (isSplit) await makeCompacted('listed', 'compaction');
 if (hasTimelineIds) {
   await makeCompacted('defragmented', 'compaction --physical', { defragments: true });
 } else if (isSplit) {
-  // Only early 0.3.0 purges in a physical compaction, and migrates with a filler.
+  // Only 0a10b94b purges in a physical compaction, and migrates with a filler.
   await makeCompacted('purged', 'compaction --physical');
   await makeMigrating();
   await makeSeparating();

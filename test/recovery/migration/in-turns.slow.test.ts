@@ -185,7 +185,7 @@ describe('etcd and this member in turns', { skip }, () => {
   });
 });
 
-/** Up to 0.6.0, etcd's database stayed at its place until the WAL was truncated. */
+/** In stored data, etcd's database can still be at its place. */
 function leaveAsBefore(dataDirectory: string): void {
   const path = join(layoutOf(dataDirectory).snapDirectory, 'db');
   renameSync(`${path}.etcd`, path);

@@ -20,7 +20,7 @@ async function* inPieces(database: AsyncIterable<Uint8Array>): AsyncGenerator<Bu
 }
 
 interface Senders {
-  /** They finish what they have begun, as etcd and kvorum 0.6.0 do. */
+  /** They finish what they have begun, as etcd does. */
   readonly sendOn?: boolean;
 }
 

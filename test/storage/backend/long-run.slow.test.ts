@@ -176,7 +176,7 @@ test('a kill at any moment of it loses nothing that was flushed', async (context
   }
 });
 
-/** Appends edits that add a table and remove it, as a long run of 0.3.0 did. */
+/** Appends edits that add a table and remove it, as a long run without hard links does. */
 function appendDeadTables(path: string, blocks: number): void {
   const file = join(path, manifestOf(path));
   const key = Buffer.from([9, 1, 0, 0, 0, 0, 0, 0, 0, 0]);

@@ -40,7 +40,7 @@ export const settledStoreBytes = (inUseBytes: number): number =>
 export const settledFiles = (inUseBytes: number): number =>
   Math.ceil(settledTableBytes(inUseBytes) / (64 << 10)) + 100;
 
-/** The members of `--cluster`. Each volume has room for the WAL, and for a received snapshot beside the store. */
+/** The members of `--cluster`. Each volume has space for the WAL, and for a received snapshot beside the store. */
 export const clusterSizes = (liveBytes: number) =>
   [
     { memoryBytes: CONTAINER_BYTES, maxWals: MAX_WALS, spareBytes: 160 * MIB },

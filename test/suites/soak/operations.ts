@@ -55,7 +55,7 @@ export class Operations {
   }
 
   /** What puts can still add without a compaction. */
-  get room(): Cost {
+  get capacity(): Cost {
     const { dataBytes, indexBytes } = this.#model.inUse;
     return {
       dataBytes: PUT_SHARE * this.#liveBytes - dataBytes,
@@ -63,10 +63,10 @@ export class Operations {
     };
   }
 
-  /** One transaction. It compacts first if the history leaves no room. */
+  /** One transaction. It compacts first if the history leaves no space. */
   async put(puts: readonly Put[]): Promise<void> {
-    if (!this.#hasRoomFor(puts)) await this.makeRoom();
-    assert.ok(this.#hasRoomFor(puts), 'the load exceeds its quotas');
+    if (!this.#hasSpaceFor(puts)) await this.makeSpace();
+    assert.ok(this.#hasSpaceFor(puts), 'the load exceeds its quotas');
     await this.#write(puts);
   }
 
@@ -178,7 +178,7 @@ export class Operations {
   }
 
   /** Compacts all history, and waits until the quotas have it back. */
-  async makeRoom(): Promise<void> {
+  async makeSpace(): Promise<void> {
     // A compaction keeps the tombstones of its own revision.
     await this.#write([{ key: '/compacted', sizeBytes: 1 }]);
     await this.compact();
@@ -215,9 +215,9 @@ export class Operations {
     return this.#ask((client) => verify(client, this.#model, hasValues));
   }
 
-  #hasRoomFor(puts: readonly Put[]): boolean {
-    const [cost, room] = [this.#model.costOf(puts), this.room];
-    return cost.dataBytes <= room.dataBytes && cost.indexBytes <= room.indexBytes;
+  #hasSpaceFor(puts: readonly Put[]): boolean {
+    const [cost, capacity] = [this.#model.costOf(puts), this.capacity];
+    return cost.dataBytes <= capacity.dataBytes && cost.indexBytes <= capacity.indexBytes;
   }
 
   /** For a request that changes no key. */

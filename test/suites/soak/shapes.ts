@@ -130,24 +130,24 @@ export class Shapes {
   /** Small keys, the first time and mostly as many as the quotas allow, and one request that deletes them all. */
   async massDeletion(): Promise<void> {
     const prefix = '/k/';
-    await this.#operations.makeRoom();
-    const most = this.#roomFor({ key: `${prefix}0000`, sizeBytes: 1 });
+    await this.#operations.makeSpace();
+    const most = this.#capacityFor({ key: `${prefix}0000`, sizeBytes: 1 });
     const isFull = this.#dice.chance(70) || this.counts.get('massDeletion') === 1;
     const length = isFull ? most - TXN_PUTS : Math.floor(most / this.#dice.between(2, 10));
     await this.#putAll(
       Array.from({ length }, (_, at) => ({ key: keyOf(prefix, at), sizeBytes: 1 })),
     );
     await this.#operations.deletePrefix(prefix);
-    await this.#operations.makeRoom();
+    await this.#operations.makeSpace();
   }
 
   /** Leases that end in the same second, with many keys or few. */
   async expiry(): Promise<void> {
     const prefix = '/registry/events/';
-    await this.#operations.makeRoom();
+    await this.#operations.makeSpace();
     const leases = this.#dice.oneOf([5, 50, 500]);
     const sample = { key: `${prefix}00/00`, sizeBytes: 200, lease: { id: 0n, earliestEndMs: 0 } };
-    const length = Math.min(TXN_PUTS, Math.floor(this.#roomFor(sample) / 2 / leases));
+    const length = Math.min(TXN_PUTS, Math.floor(this.#capacityFor(sample) / 2 / leases));
     const dueMs = performance.now() + 6000;
     for (let number = 0; number < leases; number++) {
       const ttl = Math.max(2, Math.ceil((dueMs - performance.now()) / 1000));
@@ -158,7 +158,7 @@ export class Shapes {
       );
     }
     await this.#operations.awaitExpiry(prefix, dueMs, () => this.#update(this.#pods, 10));
-    await this.#operations.makeRoom();
+    await this.#operations.makeSpace();
   }
 
   async defrag(): Promise<void> {
@@ -168,14 +168,14 @@ export class Shapes {
 
   async emptying(): Promise<void> {
     await this.#operations.deletePrefix('/');
-    await this.#operations.makeRoom();
+    await this.#operations.makeSpace();
     await this.#operations.verify(false);
     await this.fill();
   }
 
   /** How many more keys like this one fit into both quotas. */
-  #roomFor(put: Put): number {
-    const { dataBytes, indexBytes } = this.#operations.room;
+  #capacityFor(put: Put): number {
+    const { dataBytes, indexBytes } = this.#operations.capacity;
     const byIndex = indexBytes / indexBytesOf(put.key, put.lease !== undefined);
     return Math.floor(Math.min(dataBytes / this.#model.costOf([put]).dataBytes, byIndex));
   }

@@ -176,7 +176,7 @@ export class Soak {
     const machine = this.#machine;
     this.#shape = 'a measurement';
     this.#supervisor.setKilling(false);
-    await this.#operations.makeRoom();
+    await this.#operations.makeSpace();
     const inUseBytes = await this.#operations.readInUseBytes();
     await delay(REST_MS);
     await this.#awaitSettled(inUseBytes);

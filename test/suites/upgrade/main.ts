@@ -1,5 +1,5 @@
 /**
- * Rolling upgrades of three members, from 0.6.0 and etcd, under writers that check every acknowledged
+ * Rolling upgrades of three members, from the last release and etcd, under writers that check every acknowledged
  * write. It builds the commits from git history, which CI does not have. docs/testing.md lists what it needs.
  *
  *   npm run suite upgrade

@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict';
-import { existsSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Deployment } from './deployment.js';
 import { CURRENT } from './releases.js';
 
@@ -82,11 +80,6 @@ async function returnOnOldData(deployment: Deployment, restore: Restore): Promis
   await deployment.assertKeptOut(third);
   await third.stop();
   third.release = CURRENT;
-  const mark = join(third.dataDirectory, 'member/removed');
-  if (existsSync(mark)) {
-    assert.equal(await deployment.assertKeptOut(third), 'ends', 'it has yielded under 0.3.0');
-    rmSync(mark);
-  }
   assert.equal(await deployment.assertKeptOut(third), 'waits', 'nobody yields to a restore');
   // With another token, the restored members are another cluster.
   if (restore.tokenWithoutThird === FIRST_TOKEN) {
