@@ -7,14 +7,11 @@ import { JsonPrinter } from '../proto/json/proto-to-json.js';
 import type { Command } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
 import { BLOCK_BYTES } from './etcdctl/output/pieces.js';
-import { CommandError, EXIT } from './framework/exit.js';
+import { badArguments } from './framework/exit.js';
 
 interface CallableMethod extends MethodTypes {
   readonly path: string;
 }
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 /** All methods by the short names that users type, such as `KV/Range`. */
 function callableMethods(): ReadonlyMap<string, CallableMethod> {

@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder';
 import { ReadStream } from 'node:tty';
-import { CommandError, EXIT } from '../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../framework/exit.js';
 import type { Terminal } from '../framework/terminal.js';
 import { trimSpaces } from './go-spaces.js';
 import { inputLines } from './lines.js';
@@ -18,7 +18,7 @@ export async function askPassword(asker: Asker, prompt: string, atEnd?: string):
   showPrompt(asker, prompt);
   const line = (await inputLines(terminal).nextOrRest()) ?? atEnd;
   showPrompt(asker, '\n');
-  if (line === undefined) throw new CommandError(EXIT.badArguments, 'failed to ask password: EOF');
+  if (line === undefined) throw badArguments('failed to ask password: EOF');
   return trimSpaces(line);
 }
 
@@ -29,7 +29,7 @@ export async function askPassword(asker: Asker, prompt: string, atEnd?: string):
  */
 export async function readPasswordLine(terminal: Terminal): Promise<string> {
   const line = await inputLines(terminal).nextOrRest();
-  if (line === undefined) throw new CommandError(EXIT.badArguments, 'empty password');
+  if (line === undefined) throw badArguments('empty password');
   return trimSpaces(line);
 }
 
@@ -47,7 +47,7 @@ async function readHidden(tty: ReadStream, asker: Asker, prompt: string): Promis
       for (const character of decoder.write(chunk)) {
         if (character === '\r' || character === '\n') return password;
         if (character === '\x03') throw new CommandError(EXIT.interrupted, 'interrupted');
-        if (character === '\x04') throw new CommandError(EXIT.badArguments, 'EOF');
+        if (character === '\x04') throw badArguments('EOF');
         password = BACKSPACES.includes(character)
           ? [...password].slice(0, -1).join('')
           : `${password}${character}`;

@@ -2,7 +2,7 @@ import { accessSync, constants } from 'node:fs';
 import { asError } from '../../base/errors.js';
 import { splitAddresses } from '../../base/go/endpoint.js';
 import { Auth } from '../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
 import type { Connection } from './connection.js';
@@ -98,7 +98,7 @@ export class Session {
     if (this.options.boolean('debug')) this.#showSettings();
     for (const name of ['cert', 'key', 'cacert']) {
       if (this.options.isGiven(name) && this.options.text(name) === '') {
-        throw new CommandError(EXIT.badArguments, `empty string is passed to --${name} option`);
+        throw badArguments(`empty string is passed to --${name} option`);
       }
     }
     const format = this.options.text('write-out');

@@ -1,6 +1,6 @@
 import { type ClientFiles, readTlsClient, type TlsClient } from '../../transport/tls/dialer.js';
 import { TlsError } from '../../transport/tls/errors.js';
-import { CommandError, EXIT } from '../framework/exit.js';
+import { badArguments } from '../framework/exit.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 
 export interface TlsOptions {
@@ -32,6 +32,6 @@ function readClient(files: ClientFiles): TlsClient {
   try {
     return readTlsClient(files);
   } catch (error) {
-    throw error instanceof TlsError ? new CommandError(EXIT.badArguments, error.message) : error;
+    throw error instanceof TlsError ? badArguments(error.message) : error;
   }
 }

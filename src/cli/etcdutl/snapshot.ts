@@ -7,8 +7,13 @@ import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { checkSnapshotTarget } from '../etcdctl/file-errors.js';
 import { UsageError } from '../framework/arguments.js';
-import type { Command, CommandGroup, Invocation } from '../framework/command.js';
-import { CommandError, EXIT } from '../framework/exit.js';
+import {
+  type Command,
+  type CommandGroup,
+  type Invocation,
+  onlyArgument,
+} from '../framework/command.js';
+import { badArguments, CommandError, EXIT } from '../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec, textOption } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
@@ -18,15 +23,8 @@ import { forOwnersOf } from './owner.js';
 import { withSnapshotArgument } from './source.js';
 import { warnOfUsedDirectories } from './used-directories.js';
 
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
-
 function onlyFile(invocation: Invocation, name: string): string {
-  const [path] = invocation.arguments;
-  if (path === undefined || invocation.arguments.length > 1) {
-    throw badArguments(`snapshot ${name} requires exactly one argument`);
-  }
-  return path;
+  return onlyArgument(invocation, `snapshot ${name} requires exactly one argument`);
 }
 
 /** @throws CommandError with Go's text */

@@ -1,3 +1,4 @@
+import { badArguments } from './exit.js';
 import type { OptionSpec, OptionValues } from './options.js';
 
 export interface Invocation {
@@ -6,6 +7,13 @@ export interface Invocation {
   /** The arguments after `--`; undefined if there is no `--`. */
   readonly afterSeparator: readonly string[] | undefined;
   readonly options: OptionValues;
+}
+
+/** @throws CommandError with `complaint` unless there is exactly one argument */
+export function onlyArgument(invocation: Invocation, complaint: string): string {
+  const [argument, ...more] = invocation.arguments;
+  if (argument === undefined || more.length > 0) throw badArguments(complaint);
+  return argument;
 }
 
 /** One command, for example `get` or `lease grant`. The program provides the `Context`. */

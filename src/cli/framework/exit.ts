@@ -24,3 +24,6 @@ export class CommandError extends Error {
     this.exitCode = exitCode;
   }
 }
+
+export const badArguments = (message: string): CommandError =>
+  new CommandError(EXIT.badArguments, message);

@@ -3,12 +3,12 @@ import {
   AlarmResponse,
   Maintenance,
 } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import type { CommandGroup, Invocation } from '../command.js';
 
 function noArguments(invocation: Invocation, name: string): void {
   if (invocation.arguments.length === 0) return;
-  throw new CommandError(EXIT.badArguments, `alarm ${name} command accepts no arguments`);
+  throw badArguments(`alarm ${name} command accepts no arguments`);
 }
 
 export const alarm: CommandGroup = {

@@ -1,5 +1,5 @@
 import { Auth } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { CallError } from '../connection.js';
 import { omitEmpty } from '../output/go-json.js';
@@ -11,7 +11,7 @@ const NO_ROOT_ROLE = 'etcdserver: root user does not have root role';
 function noArguments(invocation: Invocation, name: string): void {
   if (invocation.arguments.length === 0) return;
   const message = `auth ${name} command does not accept any arguments`;
-  throw new CommandError(EXIT.badArguments, message);
+  throw badArguments(message);
 }
 
 const enable: Command = {

@@ -1,7 +1,7 @@
 import { goQuote } from '../../../base/go/text.js';
 import { type DeleteRangeRequest, KV } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import { keyRange } from '../ranges.js';
@@ -20,13 +20,13 @@ export function deleteRequest(invocation: Invocation): Init<DeleteRangeRequest> 
   const [key, end] = invocation.arguments;
   if (key === undefined || invocation.arguments.length > 2) {
     const rule = 'one argument as key and an optional argument as range_end';
-    throw new CommandError(EXIT.badArguments, `del command needs ${rule}`);
+    throw badArguments(`del command needs ${rule}`);
   }
   const prefix = options.boolean('prefix');
   const fromKey = options.boolean('from-key');
   if (prefix && fromKey) {
     const message = '`--prefix` and `--from-key` cannot be set at the same time, choose one';
-    throw new CommandError(EXIT.badArguments, message);
+    throw badArguments(message);
   }
   if (end !== undefined && (prefix || fromKey)) throw tooManyArguments();
   const range = keyRange(key, { prefix, fromKey, ...(end === undefined ? {} : { end }) });

@@ -2,13 +2,10 @@ import {
   DowngradeRequest_DowngradeAction,
   Maintenance,
 } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { plainResult } from '../output/plain.js';
 import type { Session } from '../session.js';
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 function targetVersion(invocation: Invocation): string {
   const [version, ...others] = invocation.arguments;

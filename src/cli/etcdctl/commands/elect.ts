@@ -6,7 +6,7 @@ import {
   type ResponseHeader,
 } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import {
@@ -22,9 +22,6 @@ import { WatchStream } from '../watch-stream.js';
 
 /** Seconds until a candidate that has stopped responding is removed. */
 const SESSION_TTL = 60;
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 async function runElect(session: Session, invocation: Invocation): Promise<void> {
   const [election, proposal, ...others] = invocation.arguments;

@@ -6,16 +6,13 @@ import {
   RangeResponse,
 } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { OBJECT_OPTIONS, objectChoices } from '../object-options.js';
 import { keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 /** `l` for linearizable, `s` for serializable. */
 export function isSerializable(consistency: string): boolean {

@@ -7,7 +7,7 @@ import {
   Inspect,
   type KeyVersion,
 } from '../../../proto/generated/kvorumpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import {
   booleanOption,
   type OptionSpec,
@@ -166,7 +166,7 @@ const pagingOf = (options: OptionValues): Pick<HistoryQuery, 'limit' | 'serializ
 function queryOf({ arguments: words, options }: Invocation): HistoryQuery {
   const [key] = words;
   if (key === undefined || words.length > 1) {
-    throw new CommandError(EXIT.badArguments, 'history command needs one argument as key');
+    throw badArguments('history command needs one argument as key');
   }
   return {
     key: bytesOfText(key),
@@ -216,13 +216,9 @@ async function runForPrefix(
   const attached = options.text('prefix');
   const [prefix, ...others] = attached === PREFIX.impliedText ? words : [attached, ...words];
   if (prefix === undefined || others.length > 0)
-    throw new CommandError(
-      EXIT.badArguments,
-      'history --prefix needs one prefix; "" means all keys',
-    );
+    throw badArguments('history --prefix needs one prefix; "" means all keys');
   const ofKey = ['values', 'diff', 'audit-log'].find((name) => options.isGiven(name));
-  if (ofKey !== undefined)
-    throw new CommandError(EXIT.badArguments, `--${ofKey} is for one key, not for --prefix`);
+  if (ofKey !== undefined) throw badArguments(`--${ofKey} is for one key, not for --prefix`);
   const { showRevisions } = await import('./history-of-prefix.js');
   await showRevisions(session, { prefix, ...pagingOf(options) });
 }

@@ -1,5 +1,6 @@
 import { asError } from '../../../base/errors.js';
 import { Lease } from '../../../proto/generated/etcdserverpb.js';
+import { onlyArgument } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -7,14 +8,6 @@ import { type RenewalListener, renew, renewOnce } from '../lease-renewal.js';
 import { formatLeaseId } from '../output/rows.js';
 import type { Session } from '../session.js';
 import { parseDecimal, parseHex } from './put.js';
-
-function onlyArgument(invocation: Invocation, complaint: string): string {
-  const [argument] = invocation.arguments;
-  if (argument === undefined || invocation.arguments.length > 1) {
-    throw new CommandError(EXIT.badArguments, complaint);
-  }
-  return argument;
-}
 
 const parseLeaseId = (text: string): bigint =>
   parseHex(text, true, (reason) => `bad lease ID arg (${reason}), expecting ID in Hex`);

@@ -3,7 +3,7 @@ import { errorText } from '../../../base/errors.js';
 import { ignore } from '../../../daemon/signals.js';
 import { KV, Lease } from '../../../proto/generated/etcdserverpb.js';
 import { UsageError } from '../../framework/arguments.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { integerOption, type OptionValues } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import { childStart } from '../child-start.js';
@@ -28,7 +28,7 @@ async function runLock(session: Session, invocation: Invocation): Promise<void> 
   const [name, ...command] = invocation.arguments;
   if (name === undefined) {
     const expected = 'a lock name argument and an optional command to execute';
-    throw new CommandError(EXIT.badArguments, `lock takes ${expected}`);
+    throw badArguments(`lock takes ${expected}`);
   }
   const waitMs = waitMsOf(invocation.options);
   const connection = await session.connect();

@@ -8,7 +8,8 @@ import {
 } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../../proto/generated/mvccpb.js';
 import type { Init } from '../../../proto/wire.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { onlyArgument } from '../../framework/command.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, textOption } from '../../framework/options.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, Invocation } from '../command.js';
@@ -21,9 +22,6 @@ import { WatchStream } from '../watch-stream.js';
 const PAGE_KEYS = 1000;
 const REPORT_INTERVAL_MS = 30_000;
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 /** Copies keys and then their changes. Keys keep their names except for the prefix. */
 class Mirror {
@@ -142,10 +140,7 @@ function targetPrefix({ options }: Invocation): string {
 
 async function runMakeMirror(session: Session, invocation: Invocation): Promise<void> {
   const { options } = invocation;
-  const [destination] = invocation.arguments;
-  if (destination === undefined || invocation.arguments.length > 1) {
-    throw badArguments('make-mirror takes one destination argument');
-  }
+  const destination = onlyArgument(invocation, 'make-mirror takes one destination argument');
   const prefixes = { prefix: options.text('prefix'), targetPrefix: targetPrefix(invocation) };
   await session.prepare();
   const target = await session.connectTo({

@@ -3,6 +3,8 @@ import {
   type Member,
   type MemberListResponse,
 } from '../../../proto/generated/etcdserverpb.js';
+import { onlyArgument } from '../../framework/command.js';
+import { badArguments } from '../../framework/exit.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -12,7 +14,6 @@ import { promoteWhenInSync } from './learner.js';
 import { connectForChange } from './member-endpoint.js';
 import {
   addAndShow,
-  badArguments,
   checkUrls,
   PEER_URLS,
   peerUrls,
@@ -110,10 +111,7 @@ function changeOf(
   return {
     ...details,
     async run(session: Session, invocation: Invocation): Promise<void> {
-      const [text] = invocation.arguments;
-      if (text === undefined || invocation.arguments.length > 1) {
-        throw badArguments('member ID is not provided');
-      }
+      const text = onlyArgument(invocation, 'member ID is not provided');
       const describe = (reason: string): string =>
         `bad member ID arg (${reason}), expecting ID in Hex`;
       const id = parseHex(text, false, describe);

@@ -1,5 +1,6 @@
 import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { onlyArgument } from '../../framework/command.js';
+import { badArguments } from '../../framework/exit.js';
 import type { Command } from '../command.js';
 import { plainResult } from '../output/plain.js';
 import { parseHex } from './put.js';
@@ -9,10 +10,7 @@ export const moveLeader: Command = {
   summary: 'Transfers the leadership to another member',
   options: [],
   async run(session, invocation) {
-    const [text] = invocation.arguments;
-    if (text === undefined || invocation.arguments.length > 1) {
-      throw new CommandError(EXIT.badArguments, 'move-leader command needs 1 argument');
-    }
+    const text = onlyArgument(invocation, 'move-leader command needs 1 argument');
     const targetId = parseHex(text, false, (reason) => reason);
     await session.prepare();
     const endpoints = await session.endpoints();
@@ -39,6 +37,6 @@ export const moveLeader: Command = {
       return;
     }
     const list = `[${endpoints.join(' ')}]`;
-    throw new CommandError(EXIT.badArguments, `no leader endpoint given at ${list}`);
+    throw badArguments(`no leader endpoint given at ${list}`);
   },
 };

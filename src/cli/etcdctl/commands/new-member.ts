@@ -2,16 +2,13 @@ import { FlagValueError, goQuote } from '../../../base/go/text.js';
 import { quotedValue } from '../../../base/shell-line.js';
 import { parseUrls } from '../../../config/urls.js';
 import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { type OptionSpec, textOption } from '../../framework/options.js';
 import type { Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
 import type { Joiner } from './joiner-settings.js';
 import { promoteWhenInSync } from './learner.js';
-
-export const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 export const PEER_URLS = textOption('peer-urls', '', 'peer URLs of the member, comma-separated');
 

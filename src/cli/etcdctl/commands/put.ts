@@ -3,7 +3,7 @@ import { INT64, OutOfRangeError, parseGoInteger } from '../../../base/go/text.js
 import { KV, type PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { strconvReason, toSafeNumber } from '../../framework/arguments.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, type EXIT } from '../../framework/exit.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Session } from '../session.js';
@@ -20,7 +20,7 @@ export function parseHex(
   const parser = signed ? 'ParseInt' : 'ParseUint';
   const pattern = signed ? /^[+-]?[0-9a-fA-F]+$/ : /^[0-9a-fA-F]+$/;
   const fail = (error?: unknown): CommandError =>
-    new CommandError(EXIT.badArguments, describe(strconvReason(parser, text, error)));
+    badArguments(describe(strconvReason(parser, text, error)));
   if (!pattern.test(text)) throw fail();
   const magnitude = BigInt(`0x${text.replace(/^[+-]/, '')}`);
   const value = text.startsWith('-') ? -magnitude : magnitude;
@@ -60,17 +60,17 @@ export async function putRequest(
 ): Promise<Init<PutRequest>> {
   const { options } = invocation;
   const [key, given] = invocation.arguments;
-  if (key === undefined) throw new CommandError(EXIT.badArguments, PUT_NEEDS_VALUE);
+  if (key === undefined) throw badArguments(PUT_NEEDS_VALUE);
   const ignoreValue = options.boolean('ignore-value');
   if (ignoreValue && given !== undefined) {
     const message = "put command needs only 1 argument when 'ignore-value' is set";
-    throw new CommandError(EXIT.badArguments, message);
+    throw badArguments(message);
   }
   let value: Buffer = Buffer.alloc(0);
   if (!ignoreValue) {
     value = given === undefined ? await readValue() : bytesOfText(given);
     if (given === undefined && value.length === 0) {
-      throw new CommandError(EXIT.badArguments, PUT_NEEDS_VALUE);
+      throw badArguments(PUT_NEEDS_VALUE);
     }
   }
   const lease = parseHex(

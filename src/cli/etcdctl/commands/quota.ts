@@ -13,7 +13,7 @@ import { UNIT_BYTES } from '../../../base/sizes.js';
 import { Permission_Type } from '../../../proto/generated/authpb.js';
 import { Auth, KV } from '../../../proto/generated/etcdserverpb.js';
 import { Inspect, UsageRequest_Order } from '../../../proto/generated/kvorumpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { textOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -25,9 +25,6 @@ import { plainResult } from '../output/plain.js';
 import { formatBytes } from '../output/rows.js';
 import { type KeyRange, keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
-
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
 
 /** Parses a size such as `500`, `20M`, `1.5GB` or `2Gi`; undefined if it is invalid. */
 export function parseBytes(text: string): number | undefined {

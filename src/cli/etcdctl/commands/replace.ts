@@ -1,6 +1,6 @@
 import { errorText } from '../../../base/errors.js';
 import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import type { Command } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
@@ -8,7 +8,6 @@ import { whenHealthy } from './learner.js';
 import { connectToAnother } from './member-endpoint.js';
 import {
   addAndShow,
-  badArguments,
   checkUrls,
   PEER_URLS,
   peerUrls,

@@ -3,7 +3,8 @@ import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
 import { Auth, type AuthRoleGetResponse } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { onlyArgument } from '../../framework/command.js';
+import { badArguments, type CommandError } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
@@ -11,15 +12,8 @@ import { plainResult } from '../output/plain.js';
 import type { Result } from '../output/result.js';
 import { roleText } from '../output/role-text.js';
 
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
-
 function onlyName(invocation: Invocation, name: string): string {
-  const [role] = invocation.arguments;
-  if (role === undefined || invocation.arguments.length > 1) {
-    throw badArguments(`role ${name} command requires role name as its argument`);
-  }
-  return role;
+  return onlyArgument(invocation, `role ${name} command requires role name as its argument`);
 }
 
 /** The permissions of a role in every format; `user get --detail` shows it too. */

@@ -14,7 +14,7 @@ import {
   type Variables,
 } from '../../certs/settings.js';
 import { writeAll } from '../../certs/writes.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, type CommandError } from '../../framework/exit.js';
 import type { Connection } from '../connection.js';
 import { isUnknownMethod } from '../inspect-queries.js';
 import type { Session } from '../session.js';
@@ -57,10 +57,11 @@ function parseSettings(list: string, joiner: Joiner): Variables {
   return Object.fromEntries(
     items.map((item) => {
       const [, name, value = ''] = /^([A-Z\d]+_[A-Z\d_]+)=(.*)$/s.exec(item) ?? [];
-      if (name === undefined) throw refusal('--setting takes a variable, like ETCD_WAL_DIR=/wal');
-      if (fixed.includes(name)) throw refusal(`--setting cannot set ${name}`);
+      if (name === undefined)
+        throw badArguments('--setting takes a variable, like ETCD_WAL_DIR=/wal');
+      if (fixed.includes(name)) throw badArguments(`--setting cannot set ${name}`);
       if (!known.includes(name) && !/^AWS_|_PROXY$/.test(name))
-        throw refusal(`${name} is not a setting. ${didYouMean(name, known) ?? ''}`.trim());
+        throw badArguments(`${name} is not a setting. ${didYouMean(name, known) ?? ''}`.trim());
       return [name, value];
     }),
   );
@@ -77,7 +78,7 @@ function question(source: string, { unknown }: JoinerSettings): CommandError {
     ...lines,
     ...(source === '' ? [rest] : []),
   ];
-  return refusal(text.map(escapeInvisible).join('\n'));
+  return badArguments(text.map(escapeInvisible).join('\n'));
 }
 
 /** The file's text, if a new member accepts it. */
@@ -88,36 +89,36 @@ async function checkedText(variables: Variables, notes: readonly string[]): Prom
   } catch (error) {
     const advice = error instanceof StartError && error.advice ? ` ${error.advice}` : '';
     const reason = escapeInvisible(`${errorText(error)}.${advice}`);
-    throw refusal(
+    throw badArguments(
       `the new member would not start: ${reason} --setting NAME=VALUE changes a setting`,
     );
   }
 }
 
-const refusal = (text: string): CommandError => new CommandError(EXIT.badArguments, text);
-
 function checkJoiner({ name, urls, others }: Joiner): void {
   if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
-    throw refusal('--settings-file needs peer URLs with http or https');
+    throw badArguments('--settings-file needs peer URLs with http or https');
   }
   // A gRPC proxy lists itself instead of the members, so the file would lack the cluster.
   if (!others.some(({ peerUrls }) => peerUrls.length > 0)) {
-    throw refusal(
+    throw badArguments(
       'this endpoint does not list the members, so it may be a proxy: set --endpoints to a member',
     );
   }
   const isPlain = (url: string): boolean => url.startsWith('http:');
   if (urls.some(isPlain) && !others.some(({ peerUrls }) => peerUrls.some(isPlain))) {
-    throw refusal('the other members have peer URLs with https, and http would let anybody in');
+    throw badArguments(
+      'the other members have peer URLs with https, and http would let anybody in',
+    );
   }
   const names = [name, ...others.map((other) => other.name)];
   const unfit = names.find((each) => /[,=]/.test(each) || escapeInvisible(each) !== each);
   if (name === '' || unfit !== undefined) {
-    throw refusal(`--initial-cluster cannot list the name "${escapeInvisible(unfit ?? '')}"`);
+    throw badArguments(`--initial-cluster cannot list the name "${escapeInvisible(unfit ?? '')}"`);
   }
   // `--initial-cluster` would list two members of the same name as one.
   if (others.some((other) => other.name === name)) {
-    throw refusal(`a member is named ${name}: choose another name, or use "member replace"`);
+    throw badArguments(`a member is named ${name}: choose another name, or use "member replace"`);
   }
 }
 
@@ -126,18 +127,18 @@ function checkFile(path: string, others: readonly Member[]): void {
   try {
     old = readSettings(path);
   } catch (error) {
-    throw refusal(`cannot read ${path}: ${reasonOf(error)}`);
+    throw badArguments(`cannot read ${path}: ${reasonOf(error)}`);
   }
   if (old === undefined) return;
   if (old.isEdited) {
-    throw refusal(
+    throw badArguments(
       `${path} has been edited, or is not kvorum's: move it aside, or name another file`,
     );
   }
   // It may be the /etc/default/etcd of a running member, which would fail at its next start.
   const owner = others.find((other) => isFileOf(other, old));
   if (owner !== undefined) {
-    throw refusal(`${path} has the settings of member ${nameOf(owner)}: name another file`);
+    throw badArguments(`${path} has the settings of member ${nameOf(owner)}: name another file`);
   }
 }
 

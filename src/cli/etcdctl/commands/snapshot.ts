@@ -3,6 +3,7 @@ import { asError } from '../../../base/errors.js';
 import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
 import { syncFile } from '../../../storage/disk.js';
 import { withCapacity } from '../../../storage/with-capacity.js';
+import { onlyArgument } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -62,11 +63,7 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
 
 /** The file gets its final name only when it is complete. */
 async function runSave(session: Session, invocation: Invocation): Promise<void> {
-  const [path] = invocation.arguments;
-  if (path === undefined || invocation.arguments.length > 1) {
-    const message = 'snapshot save expects one argument <filename>';
-    throw new CommandError(EXIT.badArguments, message);
-  }
+  const path = onlyArgument(invocation, 'snapshot save expects one argument <filename>');
   await session.prepare();
   checkSnapshotTarget(path, EXIT.interrupted);
   const part = `${path}.part`;

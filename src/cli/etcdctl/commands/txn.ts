@@ -9,7 +9,7 @@ import {
 import type { Init } from '../../../proto/wire.js';
 import { parseArguments, toSafeNumber, UsageError } from '../../framework/arguments.js';
 import { type Invocation, resolveName } from '../../framework/command.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command } from '../command.js';
 import { findWords, scanWord, trimSpaces } from '../go-spaces.js';
@@ -185,7 +185,7 @@ async function readSection<Item>(
 
 async function runTxn(session: Session, invocation: Invocation): Promise<void> {
   if (invocation.arguments.length > 0) {
-    throw new CommandError(EXIT.badArguments, 'txn command does not accept argument');
+    throw badArguments('txn command does not accept argument');
   }
   // Connecting may read a password from the same input.
   const connection = await session.connect();

@@ -5,7 +5,7 @@ import {
   UsageRequest_Order as Order,
   type UsageResponse,
 } from '../../../proto/generated/kvorumpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments } from '../../framework/exit.js';
 import { type OptionSpec, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -43,12 +43,12 @@ const LIMIT: OptionSpec = {
 function queryOf({ arguments: words, options }: Invocation): UsageQuery {
   const [prefix = ''] = words;
   if (words.length > 1) {
-    throw new CommandError(EXIT.badArguments, 'usage command accepts one prefix');
+    throw badArguments('usage command accepts one prefix');
   }
   const order = ORDERS[options.text('sort-by')];
   if (order === undefined) {
     const names = Object.keys(ORDERS).join(', ');
-    throw new CommandError(EXIT.badArguments, `--sort-by must be one of: ${names}`);
+    throw badArguments(`--sort-by must be one of: ${names}`);
   }
   return {
     prefix: bytesOfText(prefix),

@@ -1,5 +1,6 @@
 import { Auth } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { onlyArgument } from '../../framework/command.js';
+import { badArguments } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
@@ -8,20 +9,13 @@ import { askPassword, readPasswordLine } from '../passwords.js';
 import type { Session } from '../session.js';
 import { roleResult } from './role.js';
 
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
-
 const INTERACTIVE: OptionSpec = {
   ...booleanOption('interactive', 'ask for the password; if false, read it from stdin'),
   defaultText: 'true',
 };
 
 function onlyName(invocation: Invocation, name: string): string {
-  const [user] = invocation.arguments;
-  if (user === undefined || invocation.arguments.length > 1) {
-    throw badArguments(`user ${name} command requires user name as its argument`);
-  }
-  return user;
+  return onlyArgument(invocation, `user ${name} command requires user name as its argument`);
 }
 
 function userAndRole(invocation: Invocation, complaint: string): { user: string; role: string } {

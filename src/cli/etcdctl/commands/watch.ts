@@ -8,7 +8,7 @@ import {
 import { Event_EventType } from '../../../proto/generated/mvccpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { parseArguments, UsageError } from '../../framework/arguments.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import { childStart } from '../child-start.js';
@@ -43,7 +43,7 @@ function fromEnvironment(session: Session): string[] {
   const end = session.terminal.environment.ETCDCTL_WATCH_RANGE_END ?? '';
   if (key === '' && end !== '') {
     const variable = `ETCDCTL_WATCH_RANGE_END=${goQuote(end)}`;
-    throw new CommandError(EXIT.badArguments, `ETCDCTL_WATCH_KEY is empty but got ${variable}`);
+    throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ${variable}`);
   }
   return [key, end].filter((value) => value !== '');
 }
@@ -54,7 +54,7 @@ function fromEnvironment(session: Session): string[] {
  */
 function plan(invocation: Invocation, variables: readonly string[]): WatchPlan {
   const command = invocation.afterSeparator ?? [];
-  const fail = (message: string): CommandError => new CommandError(EXIT.badArguments, message);
+  const fail = (message: string): CommandError => badArguments(message);
   if (invocation.afterSeparator !== undefined && command.length === 0) {
     throw fail(`${BAD_NUMBER} (found separator --, but no commands)`);
   }
@@ -196,7 +196,7 @@ function planLine(words: readonly string[], variables: readonly string[]): Watch
   try {
     return plan(parseArguments(words, OPTIONS), variables);
   } catch (error) {
-    if (error instanceof UsageError) throw new CommandError(EXIT.badArguments, error.message);
+    if (error instanceof UsageError) throw badArguments(error.message);
     throw error;
   }
 }
