@@ -5,6 +5,7 @@ import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup } from '../framework/command.js';
 import {
   booleanOption,
+  listOption,
   type OptionSpec,
   type OptionValues,
   textOption,
@@ -35,17 +36,16 @@ const OPTIONS: readonly OptionSpec[] = [
 const EXAMPLES = `kvorum certs create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --client root
 kvorum certs create m4=db4.example.com,10.0.0.4`;
 
-const listOption = (name: string, help: string): OptionSpec => ({
-  ...textOption(name, '', help),
-  kind: 'list',
-});
-
 const create: Command<CertsContext> = {
   usage: 'certs create [<member>=<address>[,<address>...]]...',
   summary: "Makes a CA, the certificates that are missing, and the members' settings",
   options: [
-    listOption('client', 'clients; the name of each is also its user'),
-    listOption('anonymous-client', 'clients whose certificates name no user, such as a gRPC proxy'),
+    listOption('client', '', 'clients; the name of each is also its user'),
+    listOption(
+      'anonymous-client',
+      '',
+      'clients whose certificates name no user, such as a gRPC proxy',
+    ),
     ...OPTIONS,
   ],
   examples: EXAMPLES,

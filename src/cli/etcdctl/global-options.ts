@@ -1,15 +1,15 @@
-import { booleanOption, type OptionSpec, sizeOption, textOption } from '../framework/options.js';
-
-const durationOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  name,
-  kind: 'duration',
-  defaultText,
-  help,
-});
+import {
+  booleanOption,
+  durationOption,
+  listOption,
+  type OptionSpec,
+  sizeOption,
+  textOption,
+} from '../framework/options.js';
 
 /** Options of every command. Each can also be set with a variable: `--endpoints`, ETCDCTL_ENDPOINTS. */
 export const GLOBAL_OPTIONS: readonly OptionSpec[] = [
-  { ...textOption('endpoints', '127.0.0.1:2379', 'addresses of the servers'), kind: 'list' },
+  listOption('endpoints', '127.0.0.1:2379', 'addresses of the servers'),
   booleanOption('debug', 'show the settings in use'),
   {
     ...textOption('write-out', 'simple', 'output: fields, json, protobuf, simple, table or yaml'),

@@ -25,7 +25,7 @@ import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { type OptionSpec, textOption } from '../framework/options.js';
+import { textOption, unsignedOption } from '../framework/options.js';
 import { describeSnapshotDirectory, fileNamedBy } from './source.js';
 
 export const KEY_OPTION = textOption(
@@ -40,12 +40,11 @@ export const CLUSTER_OPTION = textOption(
   'which one, if several are saved there, as "backup list" shows it',
 );
 
-export const BUMP_OPTION: OptionSpec = {
-  name: 'bump-revision',
-  kind: 'unsigned',
-  defaultText: '0',
-  help: 'raise the revision by this much; by default enough that no client sees one twice; 0 keeps the history',
-};
+export const BUMP_OPTION = unsignedOption(
+  'bump-revision',
+  '0',
+  'raise the revision by this much; by default enough that no client sees one twice; 0 keeps the history',
+);
 
 export const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
 

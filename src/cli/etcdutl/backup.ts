@@ -28,7 +28,12 @@ import { draw } from '../etcdctl/output/table.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
+import {
+  booleanOption,
+  type OptionSpec,
+  textOption,
+  unsignedOption,
+} from '../framework/options.js';
 import {
   BUMP_OPTION,
   CLUSTER_OPTION,
@@ -234,12 +239,11 @@ function sameState({ revision: wanted }: Moment, restored: Restored): string {
 const RESTORE_OPTIONS: readonly OptionSpec[] = [
   KEY_OPTION,
   atOption(`a time like ${TIME_EXAMPLES}; by default the newest state`),
-  {
-    name: 'revision',
-    kind: 'unsigned',
-    defaultText: '0',
-    help: 'the last revision to restore; with --at: the one that the store must have had then',
-  },
+  unsignedOption(
+    'revision',
+    '0',
+    'the last revision to restore; with --at: the one that the store must have had then',
+  ),
   CLUSTER_OPTION,
   textOption(
     'history',

@@ -1,14 +1,13 @@
 import { HELP, type Program } from '../framework/command.js';
-import { type OptionSpec, textOption } from '../framework/options.js';
+import { durationOption, type OptionSpec, textOption } from '../framework/options.js';
 import type { UtlContext } from './context.js';
 
 const GLOBAL_OPTIONS: readonly OptionSpec[] = [
-  {
-    name: 'timeout',
-    kind: 'duration',
-    defaultText: '10s',
-    help: 'how long to wait for a member that uses the data, 0 for no limit',
-  },
+  durationOption(
+    'timeout',
+    '10s',
+    'how long to wait for a member that uses the data, 0 for no limit',
+  ),
   {
     ...textOption('write-out', 'simple', 'output: fields, json, protobuf, simple or table'),
     short: 'w',

@@ -14,7 +14,12 @@ import {
   onlyArgument,
 } from '../framework/command.js';
 import { badArguments, CommandError, EXIT } from '../framework/exit.js';
-import { booleanOption, integerOption, type OptionSpec, textOption } from '../framework/options.js';
+import {
+  booleanOption,
+  type OptionSpec,
+  textOption,
+  unsignedOption,
+} from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
@@ -89,14 +94,8 @@ const RESTORE_OPTIONS: readonly OptionSpec[] = [
     'skip-hash-check',
     'accept a file without a SHA-256, such as one copied from a data directory',
   ),
-  {
-    ...integerOption('initial-memory-map-size', 'accepted without effect'),
-    kind: 'unsigned',
-  },
-  {
-    ...integerOption('bump-revision', 'number to add to the newest revision of the file'),
-    kind: 'unsigned',
-  },
+  unsignedOption('initial-memory-map-size', '0', 'accepted without effect'),
+  unsignedOption('bump-revision', '0', 'number to add to the newest revision of the file'),
   booleanOption(
     'mark-compacted',
     'mark all earlier revisions as compacted; required with --bump-revision',

@@ -22,25 +22,26 @@ export const booleanOption = (name: string, help: string, short?: string): Optio
   ...(short === undefined ? {} : { short }),
 });
 
-export const textOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  name,
-  kind: 'text',
-  defaultText,
-  help,
-});
+const optionOf =
+  (kind: OptionSpec['kind']) =>
+  (name: string, defaultText: string, help: string): OptionSpec => ({
+    name,
+    kind,
+    defaultText,
+    help,
+  });
+
+export const textOption = optionOf('text');
+export const listOption = optionOf('list');
+export const durationOption = optionOf('duration');
+export const unsignedOption = optionOf('unsigned');
+/** A number of bytes, which may have a unit: `8Mi`. It is read with `integer`. */
+export const sizeOption = optionOf('size');
 
 export const integerOption = (name: string, help: string): OptionSpec => ({
   name,
   kind: 'integer',
   defaultText: '0',
-  help,
-});
-
-/** A number of bytes, which may have a unit: `8Mi`. It is read with `integer`. */
-export const sizeOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  name,
-  kind: 'size',
-  defaultText,
   help,
 });
 

@@ -10,6 +10,8 @@ import { TcpGateway } from '../../proxy/tcp/gateway.js';
 import type { Command, CommandGroup } from '../framework/command.js';
 import {
   booleanOption,
+  durationOption,
+  listOption,
   type OptionSpec,
   type OptionValues,
   textOption,
@@ -26,16 +28,12 @@ const OPTIONS: readonly OptionSpec[] = [
     '',
     'accepted without effect: TLS is handled by clients and servers',
   ),
-  {
-    ...textOption('endpoints', '127.0.0.1:2379', 'servers to forward connections to'),
-    kind: 'list',
-  },
-  {
-    name: 'retry-delay',
-    kind: 'duration',
-    defaultText: '1m0s',
-    help: 'how long to wait before an unreachable server is tried again',
-  },
+  listOption('endpoints', '127.0.0.1:2379', 'servers to forward connections to'),
+  durationOption(
+    'retry-delay',
+    '1m0s',
+    'how long to wait before an unreachable server is tried again',
+  ),
 ];
 
 /** Files that the process needs for other things than connections: the log, the listener, Node's own. */

@@ -1,29 +1,13 @@
 import {
   booleanOption,
+  durationOption,
   integerOption,
+  listOption,
   type OptionSpec,
   sizeOption,
   textOption,
+  unsignedOption,
 } from '../framework/options.js';
-
-const listOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  ...textOption(name, defaultText, help),
-  kind: 'list',
-});
-
-const durationOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  name,
-  kind: 'duration',
-  defaultText,
-  help,
-});
-
-const unsignedOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  name,
-  kind: 'unsigned',
-  defaultText,
-  help,
-});
 
 const CLUSTER: readonly OptionSpec[] = [
   listOption('endpoints', '127.0.0.1:2379', 'members of the cluster'),

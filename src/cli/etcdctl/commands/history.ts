@@ -13,6 +13,7 @@ import {
   type OptionSpec,
   type OptionValues,
   textOption,
+  unsignedOption,
 } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -25,12 +26,11 @@ import { formatBytes } from '../output/rows.js';
 import type { Session } from '../session.js';
 import { isSerializable } from './get.js';
 
-const LIMIT: OptionSpec = {
-  name: 'limit',
-  kind: 'unsigned',
-  defaultText: '20',
-  help: 'number of versions or revisions to show, newest first; 0 for all',
-};
+const LIMIT = unsignedOption(
+  'limit',
+  '20',
+  'number of versions or revisions to show, newest first; 0 for all',
+);
 /** Written as for `get` or as for `undo`: `KEY --prefix`, `--prefix KEY` or `--prefix=KEY`. */
 const PREFIX: OptionSpec = {
   ...textOption('prefix', '', 'list the revisions that have changed keys with this prefix'),

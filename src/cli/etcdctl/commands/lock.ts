@@ -4,7 +4,7 @@ import { ignore } from '../../../daemon/signals.js';
 import { KV, Lease } from '../../../proto/generated/etcdserverpb.js';
 import { UsageError } from '../../framework/arguments.js';
 import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
-import { integerOption, type OptionValues } from '../../framework/options.js';
+import { durationOption, integerOption, type OptionValues } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import { childStart } from '../child-start.js';
 import type { Command, Invocation } from '../command.js';
@@ -120,12 +120,11 @@ export const lock: Command = {
       ...integerOption('ttl', 'seconds until the lock is released if its holder crashes'),
       defaultText: String(DEFAULT_TTL_SECONDS),
     },
-    {
-      name: WAIT_FLAG,
-      kind: 'duration',
-      defaultText: '',
-      help: `exit with ${EXIT.lockBusy} if the lock is still taken after this time; 0 tries once; default: no limit`,
-    },
+    durationOption(
+      WAIT_FLAG,
+      '',
+      `exit with ${EXIT.lockBusy} if the lock is still taken after this time; 0 tries once; default: no limit`,
+    ),
   ],
   run: runLock,
 };

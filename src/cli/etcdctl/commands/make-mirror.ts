@@ -10,7 +10,12 @@ import { Event_EventType } from '../../../proto/generated/mvccpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { onlyArgument } from '../../framework/command.js';
 import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
-import { booleanOption, integerOption, textOption } from '../../framework/options.js';
+import {
+  booleanOption,
+  integerOption,
+  textOption,
+  unsignedOption,
+} from '../../framework/options.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -181,11 +186,7 @@ export const makeMirror: Command = {
   options: [
     textOption('prefix', '', 'keys to copy'),
     integerOption('rev', 'copy only changes, from this revision on'),
-    {
-      ...integerOption('max-txn-ops', 'maximum number of changes per transaction'),
-      kind: 'unsigned',
-      defaultText: '128',
-    },
+    unsignedOption('max-txn-ops', '128', 'maximum number of changes per transaction'),
     textOption('dest-prefix', '', 'prefix at the destination'),
     booleanOption('no-dest-prefix', 'remove the prefix at the destination'),
     textOption('dest-cert', '', 'client certificate file for the destination'),

@@ -3,7 +3,7 @@ import { quotedValue } from '../../../base/shell-line.js';
 import { parseUrls } from '../../../config/urls.js';
 import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
 import { badArguments, CommandError, EXIT } from '../../framework/exit.js';
-import { type OptionSpec, textOption } from '../../framework/options.js';
+import { listOption, type OptionSpec, textOption } from '../../framework/options.js';
 import type { Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import type { Session } from '../session.js';
@@ -18,10 +18,7 @@ export const SETTINGS_OPTIONS: readonly OptionSpec[] = [
     '',
     "write the new member's complete settings to this file, for /etc/default/etcd",
   ),
-  {
-    ...textOption('setting', '', 'a line of that file, as NAME=VALUE; may be repeated'),
-    kind: 'list',
-  },
+  listOption('setting', '', 'a line of that file, as NAME=VALUE; may be repeated'),
 ];
 
 /** Writes the file of `--settings-file`, if that is given. */

@@ -6,7 +6,7 @@ import {
   type UsageResponse,
 } from '../../../proto/generated/kvorumpb.js';
 import { badArguments } from '../../framework/exit.js';
-import { type OptionSpec, textOption } from '../../framework/options.js';
+import { textOption, unsignedOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { isUnknownMethod, type UsageQuery } from '../inspect-queries.js';
@@ -33,12 +33,11 @@ const OPENED_SHARE = 0.99;
 const MAX_OPENED = 16;
 
 const MAX_LIMIT = 1000;
-const LIMIT: OptionSpec = {
-  name: 'limit',
-  kind: 'unsigned',
-  defaultText: '20',
-  help: `number of prefixes to show, largest first; at most ${MAX_LIMIT}`,
-};
+const LIMIT = unsignedOption(
+  'limit',
+  '20',
+  `number of prefixes to show, largest first; at most ${MAX_LIMIT}`,
+);
 
 function queryOf({ arguments: words, options }: Invocation): UsageQuery {
   const [prefix = ''] = words;
