@@ -2,17 +2,8 @@
  * Reads and writes JSON like Go's encoding/json, for data that etcd stores as JSON. Ids are plain numbers
  * beyond 2^53, which JSON.parse and JSON.stringify would round.
  */
+import { goString, stringList } from '../base/go/json.js';
 import type { Addresses, Member } from './member.js';
-
-/** Go escapes these characters in strings, so that the JSON can be embedded in HTML and JavaScript. */
-const GO_ESCAPES = /[<>&\u2028\u2029]/g;
-
-function goString(text: string): string {
-  return JSON.stringify(text).replace(
-    GO_ESCAPES,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
 
 const goStrings = (list: readonly string[]): string => `[${list.map(goString).join(',')}]`;
 
@@ -118,9 +109,4 @@ function moveField(value: unknown): Pick<DecodedMember, 'move'> {
       lineage: typeof lineage === 'string' ? lineage : undefined,
     },
   };
-}
-
-function stringList(value: unknown): string[] {
-  if (!Array.isArray(value)) return [];
-  return value.filter((element): element is string => typeof element === 'string');
 }

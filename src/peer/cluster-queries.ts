@@ -4,10 +4,11 @@
  */
 
 import type { Clock } from '../base/clock.js';
+import { stringList } from '../base/go/json.js';
 import type { NodeId } from '../raft/index.js';
 import { PeerRequestError } from './errors.js';
 import { headerText, parseId } from './headers.js';
-import { integerField, objectFields, parseJson, stringList } from './json.js';
+import { integerField, objectFields, parseJson } from './json.js';
 import { LINK_PATH, linkTestBody } from './link-test.js';
 import { FACT_DECODERS, type FactName, type MemberFacts } from './member-facts.js';
 import type { PeerNetwork, PeerRequests } from './network.js';

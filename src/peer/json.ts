@@ -20,8 +20,3 @@ export function integerField(fields: ReadonlyMap<string, unknown>, name: string)
   if (!Number.isSafeInteger(value)) throw new PeerRequestError(`${name} is not an integer`);
   return Number(value);
 }
-
-export function stringList(value: unknown): string[] {
-  if (!Array.isArray(value)) return [];
-  return value.filter((element): element is string => typeof element === 'string');
-}

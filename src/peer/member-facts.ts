@@ -1,7 +1,8 @@
 /** What a kvorum reports about itself at `GET /kvorum/member`, in JSON with ids in hexadecimal. */
+import { stringList } from '../base/go/json.js';
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
-import { objectFields, stringList } from './json.js';
+import { objectFields } from './json.js';
 import { decodeStanding, encodeStanding, type Standing } from './standing.js';
 
 export interface MemberFacts {

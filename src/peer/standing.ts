@@ -1,8 +1,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { stringList } from '../base/go/json.js';
 import { parseTimeline, type Timeline } from '../base/timeline.js';
 import { PeerRequestError } from './errors.js';
 import { callOf, headerText, labelHeader, parseId } from './headers.js';
-import { integerField, objectFields, stringList } from './json.js';
+import { integerField, objectFields } from './json.js';
 import type { Call } from './options.js';
 
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;

@@ -1,5 +1,5 @@
 import { GrpcCode, type RpcError } from '../../base/errors.js';
-import { escapeHtml } from '../../proto/json/proto-to-json.js';
+import { escapeHtml } from '../../base/go/json.js';
 import type { Exchange } from './exchange.js';
 
 /** Headers of all JSON responses of the gateway. */

@@ -1,3 +1,4 @@
+import { escapeHtml } from '../../base/go/json.js';
 import { ProtoReader, WIRE_VARINT } from '../wire.js';
 import type { Field, MessageType } from './message-type.js';
 
@@ -12,8 +13,6 @@ interface OpenMessage {
   list: Field | undefined;
   isEmpty: boolean;
 }
-
-const HTML = /[<>&\u2028\u2029]/g;
 
 /**
  * Converts an encoded message to JSON by protobuf's rules, with the field names of proto/: 64-bit numbers as
@@ -179,12 +178,4 @@ function longText(low: number, high: number, isSigned: boolean): string {
   if (high >= 0 && high < 0x20_0000) return String(high * 2 ** 32 + (low >>> 0));
   const bits = (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
   return String(isSigned ? BigInt.asIntN(64, bits) : bits);
-}
-
-/** Escapes a JSON text for use in HTML, like Go's encoding/json. */
-export function escapeHtml(json: string): string {
-  return json.replace(HTML, (character) => {
-    const code = character.charCodeAt(0).toString(16).padStart(4, '0');
-    return `\\u${code}`;
-  });
 }

@@ -2,6 +2,7 @@
  * Encodes the membership as a JSON dump of etcd's old "v2 store", which older releases read from a snapshot's
  * data. The dump contains no watcher hub and no statistics; every version can read this form.
  */
+import { goString } from '../../base/go/json.js';
 
 /** A member in the dump. */
 export interface V2Member {
@@ -62,7 +63,7 @@ function raftAttributes(member: V2Member): string {
 }
 
 function attributes(member: V2Member): string {
-  const name = member.name === '' ? '' : `"name":${quote(member.name)},`;
+  const name = member.name === '' ? '' : `"name":${goString(member.name)},`;
   return `{${name}"clientURLs":${quoteAll(member.clientUrls)}}`;
 }
 
@@ -95,23 +96,15 @@ function encodeNode(node: Node): string {
       ? 'null'
       : `{${[...node.children]
           .sort(([a], [b]) => (a < b ? -1 : 1))
-          .map(([name, child]) => `${quote(name)}:${encodeNode(child)}`)
+          .map(([name, child]) => `${goString(name)}:${encodeNode(child)}`)
           .join(',')}}`;
   return (
-    `{"Path":${quote(node.path)},"CreatedIndex":${node.createdIndex},` +
+    `{"Path":${goString(node.path)},"CreatedIndex":${node.createdIndex},` +
     `"ModifiedIndex":${node.createdIndex},"ExpireTime":"0001-01-01T00:00:00Z",` +
-    `"Value":${quote(node.value)},"Children":${children}}`
-  );
-}
-
-/** A JSON string in Go's format, which also escapes `<`, `>`, `&` and the two line separators. */
-function quote(text: string): string {
-  return JSON.stringify(text).replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    `"Value":${goString(node.value)},"Children":${children}}`
   );
 }
 
 function quoteAll(texts: readonly string[]): string {
-  return `[${texts.map(quote).join(',')}]`;
+  return `[${texts.map(goString).join(',')}]`;
 }

@@ -1,3 +1,5 @@
+import { goString } from '../../../base/go/json.js';
+
 /**
  * A JSON value whose object keys keep their order. Undefined values are omitted, and bytes are written in
  * base64.
@@ -13,23 +15,14 @@ export type GoJson =
   | readonly GoJson[]
   | { readonly [key: string]: GoJson };
 
-const HTML_ESCAPES: Readonly<Record<string, string>> = {
-  '<': '\\u003c',
-  '>': '\\u003e',
-  '&': '\\u0026',
-  '\u2028': '\\u2028',
-  '\u2029': '\\u2029',
-};
-
 /**
  * Writes JSON like Go's encoding/json: without spaces, with `<`, `>` and `&` escaped, and with exact 64-bit
  * numbers. Unlike JSON.stringify, it writes piece by piece, so the output may be longer than a string can be.
  */
 export function writeGoJson(value: GoJson, write: (text: string) => void): void {
   if (value === null || value === undefined) write('null');
-  else if (typeof value === 'string') {
-    write(JSON.stringify(value).replace(/[<>&\u2028\u2029]/g, (c) => HTML_ESCAPES[c] ?? c));
-  } else if (typeof value !== 'object') write(String(value));
+  else if (typeof value === 'string') write(goString(value));
+  else if (typeof value !== 'object') write(String(value));
   else if (value instanceof Uint8Array) write(`"${Buffer.concat([value]).toString('base64')}"`);
   else {
     const isList = Array.isArray(value);
