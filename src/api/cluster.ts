@@ -17,7 +17,7 @@ import type { KvorumServer } from '../server/index.js';
 import type { MembershipChanges } from '../server/membership/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import type { ResponseHeaders } from './response-header.js';
-import { type Reply, unary } from './rpc.js';
+import { settle, unary } from './rpc.js';
 
 /** The parts of a member that the Cluster service uses. */
 export interface ClusterSource {
@@ -97,11 +97,4 @@ function toMessage(member: Member) {
     peerUrls: [...member.peerUrls],
     clientUrls: [...member.clientUrls],
   };
-}
-
-function settle<T>(promise: Promise<T>, reply: Reply, encode: (value: T) => Buffer): void {
-  promise.then(
-    (value) => reply(null, encode(value)),
-    (error: unknown) => reply(error),
-  );
 }

@@ -26,7 +26,7 @@ import type { CallContext, RpcMethod, UnaryMethod } from '../transport/index.js'
 import { defragmentMethod } from './defragment.js';
 import type { ServingState } from './health.js';
 import type { ResponseHeaders } from './response-header.js';
-import { type CallReply, type Reply, unary } from './rpc.js';
+import { type CallReply, settle, unary } from './rpc.js';
 import { snapshotMethod } from './snapshot.js';
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
@@ -92,14 +92,6 @@ export function maintenanceMethods(
 function saturatedNumber(revision: bigint): number {
   const limit = Number.MAX_SAFE_INTEGER;
   return Math.max(-limit, Math.min(limit, Number(revision)));
-}
-
-/** Responds with the result of a promise. */
-function settle<T>(promise: Promise<T>, reply: Reply, encode: (value: T) => Buffer): void {
-  promise.then(
-    (value) => reply(null, encode(value)),
-    (error: unknown) => reply(error),
-  );
 }
 
 function handleAlarm(

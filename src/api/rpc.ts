@@ -57,6 +57,14 @@ export type Reply = (error: unknown, response?: Message) => void;
 /** The reply that is passed to a handler. Its responder knows whether the client still waits. */
 export type CallReply = Reply & { readonly responder: Responder };
 
+/** Responds with the result of a promise. */
+export function settle<T>(promise: Promise<T>, reply: Reply, encode: (value: T) => Buffer): void {
+  promise.then(
+    (value) => reply(null, encode(value)),
+    (error: unknown) => reply(error),
+  );
+}
+
 /**
  * A unary method whose handler may throw or reply with any error. `server.callers.of(context)` identifies the
  * caller.

@@ -1,23 +1,14 @@
-import type { RequestListener } from 'node:http';
-import type { Clock } from '../base/clock.js';
-import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed } from '../config/index.js';
 import {
   hasNoCertificate,
   requiresClientCertificates,
   type TlsOptions,
 } from '../transport/index.js';
+import type { WebUiDependencies } from '../ui/index.js';
 import type { OpenGateway } from './client-service.js';
 import { isLocal } from './exposure.js';
 import type { HttpService } from './http-servers.js';
 import type { ServedAddress } from './listeners.js';
-
-export interface WebUiDependencies {
-  /** Answers `/metrics` and `/findings`. */
-  readonly metrics: RequestListener;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
 
 export interface OpenWebUi extends HttpService {
   /** Until then, the web UI shows only the findings. */

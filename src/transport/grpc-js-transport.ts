@@ -10,7 +10,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import { systemClock } from '../base/clock.js';
-import { DETAILS_TRAILER, GrpcCode, RpcError } from '../base/errors.js';
+import { DETAILS_TRAILER, GrpcCode, type RpcError } from '../base/errors.js';
 import { startDrainTimer } from './drain-timer.js';
 import { declaredMethods } from './grpc-js-services.js';
 import type { GrpcTransport, GrpcTransportOptions } from './grpc-transport.js';
@@ -27,6 +27,7 @@ import {
 } from './handler.js';
 import {
   SLOW_STREAM_TIMEOUT_MS,
+  sizeError,
   slowStreamError,
   unexpected,
   unreadableResponseError,
@@ -160,19 +161,10 @@ const statusOf = (error: RpcError) => ({
 
 const OK_STATUS = { name: 'OK', message: '', code: GrpcCode.ok, details: '' };
 
-function sizeError(sizeBytes: number, limitBytes: number): RpcError | undefined {
-  if (sizeBytes <= limitBytes) return undefined;
-  return new RpcError(
-    GrpcCode.resourceExhausted,
-    `grpc: received message larger than max (${sizeBytes} vs. ${limitBytes})`,
-  );
-}
-
 function unaryHandler(method: UnaryMethod, maxReceiveBytes: number, contextOf: ContextOf) {
   return (call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>): void => {
-    const tooLarge = sizeError(call.request.length, maxReceiveBytes);
-    if (tooLarge !== undefined) {
-      answer(statusOf(tooLarge));
+    if (call.request.length > maxReceiveBytes) {
+      answer(statusOf(sizeError(call.request.length, maxReceiveBytes)));
       return;
     }
     try {
@@ -285,9 +277,8 @@ function openStream(
 function serverStreamHandler(method: StreamMethod, maxReceiveBytes: number, contextOf: ContextOf) {
   return (call: ServerWritableStream<Buffer, Buffer>): void => {
     const { notify, end } = openStream(method, call, contextOf);
-    const tooLarge = sizeError(call.request.length, maxReceiveBytes);
-    if (tooLarge !== undefined) {
-      end(tooLarge);
+    if (call.request.length > maxReceiveBytes) {
+      end(sizeError(call.request.length, maxReceiveBytes));
       return;
     }
     notify((receiver) => receiver.message(call.request));
@@ -299,9 +290,8 @@ function bidiHandler(method: StreamMethod, maxReceiveBytes: number, contextOf: C
   return (call: ServerDuplexStream<Buffer, Buffer>): void => {
     const { notify, end } = openStream(method, call, contextOf, call);
     call.on('data', (message: Buffer) => {
-      const tooLarge = sizeError(message.length, maxReceiveBytes);
-      if (tooLarge === undefined) notify((receiver) => receiver.message(message));
-      else end(tooLarge);
+      if (message.length > maxReceiveBytes) end(sizeError(message.length, maxReceiveBytes));
+      else notify((receiver) => receiver.message(message));
     });
     call.on('end', () => notify((receiver) => receiver.halfClosed()));
   };

@@ -39,6 +39,7 @@ export {
 export { resetConnection } from './reset.js';
 export {
   SLOW_STREAM_TIMEOUT_MS,
+  sizeError,
   slowStreamError,
   unexpected,
   unreadableResponseError,

@@ -20,3 +20,9 @@ export function unreadableResponseError(failure: unknown): RpcError {
 export function unexpected(error: unknown): RpcError {
   return error instanceof RpcError ? error : new RpcError(GrpcCode.internal, errorText(error));
 }
+
+/** The error for a message that is too large, with the text of Go's gRPC library. */
+export function sizeError(sizeBytes: number, maxBytes: number): RpcError {
+  const text = `grpc: received message larger than max (${sizeBytes} vs. ${maxBytes})`;
+  return new RpcError(GrpcCode.resourceExhausted, text);
+}

@@ -1,2 +1,2 @@
 export { readingMethods } from './reading-methods.js';
-export { WebUi } from './web-ui.js';
+export { WebUi, type WebUiDependencies } from './web-ui.js';

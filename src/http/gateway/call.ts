@@ -5,7 +5,12 @@ import type { TurnQueue } from '../../base/turn-queue.js';
 import { JsonMessageError } from '../../proto/json/json-text.js';
 import { encodeJson } from '../../proto/json/json-to-proto.js';
 import type { MessageType } from '../../proto/json/message-type.js';
-import type { CallContext, MemoryBudget, RpcMethod } from '../../transport/index.js';
+import {
+  type CallContext,
+  type MemoryBudget,
+  type RpcMethod,
+  sizeError,
+} from '../../transport/index.js';
 import type { Exchange } from './exchange.js';
 import { IncompleteMessage } from './incomplete-message.js';
 import { Parts } from './parts.js';
@@ -44,12 +49,6 @@ export function readMessage(type: MessageType, json: Buffer, maxBytes: number): 
     if (!(error instanceof JsonMessageError)) throw error;
     throw new RpcError(GrpcCode.invalidArgument, error.message);
   }
-}
-
-/** With the text of Go's gRPC library. */
-export function sizeError(sizeBytes: number, maxBytes: number): RpcError {
-  const text = `grpc: received message larger than max (${sizeBytes} vs. ${maxBytes})`;
-  return new RpcError(GrpcCode.resourceExhausted, text);
 }
 
 export function deadlineError(): RpcError {

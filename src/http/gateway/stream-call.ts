@@ -6,6 +6,7 @@ import {
   type StreamCall,
   type StreamMethod,
   type StreamReceiver,
+  sizeError,
   unexpected,
 } from '../../transport/index.js';
 import {
@@ -13,7 +14,6 @@ import {
   type CallSetup,
   deadlineError,
   readMessage,
-  sizeError,
   WholeBody,
 } from './call.js';
 import { ANSWER_HEADERS, errorLine, httpStatusOf, JSON_HEADERS, sendError } from './errors.js';

@@ -3,10 +3,10 @@ import type { Logger } from '../../base/logger.js';
 import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../raft/index.js';
 import { encodeMetadata } from '../../server/replication/log-metadata.js';
 import { bootstrapPeersOf, type InitialCluster } from '../../server/state/initial-cluster.js';
-import type { Disk } from '../../storage/disk.js';
+import { type Disk, promised } from '../../storage/disk.js';
 import type { Snapshotter } from '../../storage/snap/index.js';
 import { encodeV2Store } from '../../storage/snap/index.js';
-import { createWal, simpleConfState, type Wal } from '../../storage/wal/index.js';
+import { createWal, simpleConfState } from '../../storage/wal/index.js';
 
 /** The term of the initial entries. */
 export const BOOTSTRAP_TERM = 1;
@@ -58,22 +58,13 @@ export async function writeInitialWal(
       data: EMPTY_BYTES,
     };
     const hardState = { term: BOOTSTRAP_TERM, vote: ids[0] ?? 0n, commit };
-    await done((callback) => wal.append(hardState, [...entries, empty], callback));
+    await promised((done) => wal.append(hardState, [...entries, empty], done));
     const confState = simpleConfState(ids);
     const snapshot = { index: commit, term: BOOTSTRAP_TERM, confState };
     const data = encodeV2Store({ members, removedIds: [], clusterVersion });
     await snapshotter.save({ ...snapshot, data });
-    await done((callback) => wal.saveSnapshot(snapshot, callback));
+    await promised((done) => wal.saveSnapshot(snapshot, done));
   } finally {
     await wal.close();
   }
-}
-
-function done(start: (callback: Parameters<Wal['append']>[2]) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => {
-      if (error === null) resolve();
-      else reject(error);
-    });
-  });
 }

@@ -1,7 +1,7 @@
 /** Collects data that was appended to the WAL but not yet passed to the disk. */
 
 import { knob } from '../../base/knob.js';
-import type { Entry, HardState } from '../../raft/types.js';
+import { type Entry, type HardState, isEmptyHardState } from '../../raft/types.js';
 import type { WalError } from './errors.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
 import type { RecordPlace } from './record-reader.js';
@@ -196,8 +196,4 @@ export class AppendBuffer {
     const small = chunk.bytes.length <= MAX_KEPT_BUFFER_BYTES.value;
     if (small && this.#spareBuffers.length < MAX_KEPT_BUFFERS) this.#spareBuffers.push(chunk.bytes);
   }
-}
-
-function isEmptyHardState(state: HardState): boolean {
-  return state.term === 0 && state.vote === 0n && state.commit === 0;
 }

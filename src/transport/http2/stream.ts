@@ -1,7 +1,12 @@
 import { GrpcCode, RpcError } from '../../base/errors.js';
 import type { ClientIdentity, Message, Responder, StreamCall, StreamReceiver } from '../handler.js';
-import { slowStreamError, unexpected, unreadableResponseError } from '../stream-errors.js';
-import { formatError, sizeError } from './grpc/compression.js';
+import {
+  sizeError,
+  slowStreamError,
+  unexpected,
+  unreadableResponseError,
+} from '../stream-errors.js';
+import { formatError } from './grpc/compression.js';
 import { PartialMessage, PREFIX_BYTES } from './grpc/partial-message.js';
 import type { RequestHead } from './grpc/request-head.js';
 import { OutgoingStream } from './outgoing-stream.js';

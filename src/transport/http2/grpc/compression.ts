@@ -28,14 +28,6 @@ export function formatError(format: number, encoding: string): RpcError | undefi
   return undefined;
 }
 
-/** The error for a message that is too large. */
-export function sizeError(sizeBytes: number, limitBytes: number): RpcError {
-  return new RpcError(
-    GrpcCode.resourceExhausted,
-    `grpc: received message larger than max (${sizeBytes} vs. ${limitBytes})`,
-  );
-}
-
 /**
  * Decompresses a gzip message of at most `limitBytes`, and stops when the output exceeds that. Throws
  * `RpcError`. It is synchronous, because messages have at most a few MiB, which is fast enough.
