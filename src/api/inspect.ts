@@ -261,19 +261,13 @@ class Inspection {
     caller: Caller,
     read: (requester: Requester) => Promise<T>,
   ): Promise<T> {
-    if (!serializable) await this.#caughtUp();
+    if (!serializable) await this.#server.raft.reads.ready();
     const { auth, callers } = this.#server;
     const { isEnabled, revision } = auth;
     const result = await read(callers.of(caller));
     const isOld = !isEnabled || auth.revision !== revision;
     if (auth.isEnabled && isOld) throw new EtcdError('AuthOldRevision');
     return result;
-  }
-
-  #caughtUp(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#server.linearizableRead((error) => (error === null ? resolve() : reject(error)));
-    });
   }
 
   #readableKeys(requester: Requester): readonly KeyInterval[] {

@@ -39,9 +39,7 @@ const BLOCK_BYTES = knob('segment.BLOCK_BYTES', 256 << 10, [200]);
 
 /** A stream, as for compression: the simulation can replace its threads, but not those of `gunzip()`. */
 async function decompress(compressed: Buffer): Promise<Buffer> {
-  const blocks: Buffer[] = [];
-  for await (const block of createGunzip().end(compressed)) blocks.push(block);
-  return Buffer.concat(blocks);
+  return Buffer.concat(await Array.fromAsync(createGunzip().end(compressed)));
 }
 
 const originOf = ({ cluster, timeline }: Pick<BackupFile, 'cluster' | 'timeline'>): Buffer =>
@@ -106,9 +104,7 @@ function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
 
 /** @throws DamageError if the file is damaged, or not what its name says */
 export async function readSegment(storage: BackupStorage, file: BackupFile): Promise<Segment> {
-  const blocks: Buffer[] = [];
-  for await (const block of storage.read(file.name)) blocks.push(block);
-  const compressed = Buffer.concat(blocks);
+  const compressed = Buffer.concat(await Array.fromAsync(storage.read(file.name)));
   let bytes: Buffer;
   try {
     bytes = await decompress(compressed);

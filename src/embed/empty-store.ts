@@ -11,6 +11,7 @@ import {
 } from '../proto/generated/etcdserverpb.js';
 import { RequestKind } from '../proto/internal-request.js';
 import type { KvorumServer } from '../server/index.js';
+import { promised } from '../storage/disk.js';
 
 /** The member to empty; any member of the cluster will do. */
 export type EmptiedMember = Pick<
@@ -31,7 +32,7 @@ const DISARM = 2;
 export async function emptyStore(member: EmptiedMember): Promise<void> {
   const { auth, lessor, alarms, store } = member;
   const ask = (kind: RequestKind, body: Buffer): Promise<void> => request(member, kind, body);
-  await caughtUp(member);
+  await promised((done) => member.linearizableRead(done));
   // This comes first: users and roles can only be deleted while authentication is disabled.
   if (auth.isEnabled) await ask(RequestKind.authDisable, AuthDisableRequest.encode({}));
   for (const { name } of auth.users()) {
@@ -59,13 +60,6 @@ export async function emptyStore(member: EmptiedMember): Promise<void> {
   if (store.compactedRevision < revision) {
     await ask(RequestKind.compaction, CompactionRequest.encode({ revision, physical: false }));
   }
-}
-
-/** Waits until the member has applied every write that was acknowledged before. */
-function caughtUp(member: EmptiedMember): Promise<void> {
-  return new Promise((resolve, reject) => {
-    member.linearizableRead((error) => (error === null ? resolve() : reject(error)));
-  });
 }
 
 /** Other clients may delete the same things at the same time; then these errors can be ignored. */

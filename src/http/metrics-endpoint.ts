@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { errorText } from '../base/errors.js';
 import { sendText } from './answers.js';
@@ -55,12 +56,7 @@ export class MetricsEndpoint {
       response.end();
       return;
     }
-    const packed = await new Promise<Buffer>((resolve, reject) => {
-      gzip(text, (error, bytes) => {
-        if (error === null) resolve(bytes);
-        else reject(error);
-      });
-    });
+    const packed = await promisify(gzip)(text);
     response.writeHead(200, { 'Content-Encoding': 'gzip', 'Content-Length': packed.length });
     response.end(packed);
   }

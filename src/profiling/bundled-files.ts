@@ -23,8 +23,7 @@ export class BundledFiles {
     const path = scriptUrl.startsWith('file:') ? fileURLToPath(scriptUrl) : scriptUrl;
     const root = BUNDLE.exec(path.replaceAll(sep, '/'))?.[1];
     if (root === undefined) return scriptUrl;
-    const parts = this.#parts.get(scriptUrl) ?? readParts(path, root);
-    this.#parts.set(scriptUrl, parts);
+    const parts = this.#parts.getOrInsertComputed(scriptUrl, () => readParts(path, root));
     return parts.findLast(({ firstLine }) => firstLine <= line)?.url ?? scriptUrl;
   }
 }

@@ -20,6 +20,7 @@ import {
   type MemberAddress,
   membersAfter,
 } from '../server/state/log-membership.js';
+import { promised } from '../storage/disk.js';
 import { distantTerm } from './term-jump.js';
 
 /** The voters at the end of the log. The store may be far behind that, or empty after a repair. */
@@ -100,10 +101,8 @@ export async function forceNewCluster(
   const election =
     changes.length > 0 ? { term: distantTerm(storage, random), vote: NO_NODE } : { term, vote };
   const forced = { ...election, commit: last + entries.length };
-  await new Promise<void>((resolve, reject) => {
-    log.wal.append(forced, entries, () => {});
-    log.wal.sync((error) => (error === null ? resolve() : reject(error)));
-  });
+  log.wal.append(forced, entries, () => {});
+  await promised((done) => log.wal.sync(done));
   if (entries.length > 0) storage.append(entries);
   storage.setHardState(forced);
   logger.warn('created a new cluster with only this member', {

@@ -3,10 +3,12 @@
  * timeline ids: an etcd of the old timeline then loses every election, and none
  * of its later entries has the index and term of one of ours. Nothing here reads a term as evidence.
  */
+
 import { crc32c } from '../base/crc32c.js';
 import type { Random } from '../base/random.js';
 import { type MemoryStorage, NO_NODE } from '../raft/index.js';
 import type { RaftLog } from '../server/member-data.js';
+import { promised } from '../storage/disk.js';
 import { lastTermOf } from './landmarks.js';
 
 /** The smallest jump of the term: more than a cluster reaches by elections. */
@@ -37,9 +39,7 @@ export async function jumpToTerm(term: number, { storage, wal }: RaftLog): Promi
   const { hardState: before } = storage.initialState();
   if (before.term >= term) return;
   const hardState = { term, vote: NO_NODE, commit: before.commit };
-  await new Promise<void>((resolve, reject) => {
-    wal.append(hardState, [], () => {});
-    wal.sync((error) => (error === null ? resolve() : reject(error)));
-  });
+  wal.append(hardState, [], () => {});
+  await promised((done) => wal.sync(done));
   storage.setHardState(hardState);
 }

@@ -134,6 +134,7 @@ export interface Disk {
 }
 
 const fstat = promisify(fs.fstat);
+const openDescriptor = promisify(fs.open);
 
 const OPEN_FLAGS = { read: 'r', write: 'r+', create: 'w+' } as const;
 
@@ -191,13 +192,8 @@ class NodeFile implements DiskFile {
     return promised((done) => fs.ftruncate(this.#descriptor, sizeBytes, done));
   }
 
-  sizeBytes(): Promise<number> {
-    return new Promise((resolve, reject) => {
-      fs.fstat(this.#descriptor, (error, stats) => {
-        if (error !== null) reject(error);
-        else resolve(stats.size);
-      });
-    });
+  async sizeBytes(): Promise<number> {
+    return (await fstat(this.#descriptor)).size;
   }
 
   async sizeBytesAt(path: string): Promise<number | undefined> {
@@ -264,15 +260,6 @@ function writeWithZeros(
     if (error !== null) done(error);
     else if (written >= sizeBytes) done(null);
     else writeAll(descriptor, bytes, written, sizeBytes, position + written, done);
-  });
-}
-
-function openDescriptor(path: string, flags: string | number, mode: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.open(path, flags, mode, (error, descriptor) => {
-      if (error !== null) reject(error);
-      else resolve(descriptor);
-    });
   });
 }
 

@@ -99,8 +99,7 @@ export class MemberTests {
     for (const id of this.#links.keys())
       if (!members.some((member) => member.id === id)) this.#links.delete(id);
     for (const { id, peerUrls } of members) {
-      const link = this.#links.get(id) ?? { ...UNTESTED };
-      this.#links.set(id, link);
+      const link = this.#links.getOrInsert(id, { ...UNTESTED });
       if (this.#dependencies.scope.nowMs() >= link.dueMs) void this.#testLink(link, peerUrls);
     }
   }

@@ -19,7 +19,7 @@ export interface LoginDependencies
   readonly logger: Logger;
   readonly metrics: Pick<MemberMetrics, 'failedLogins'>;
   readonly proposals: Pick<Proposals, 'submit'>;
-  readonly reads: Pick<LinearizableReads, 'wait'>;
+  readonly reads: Pick<LinearizableReads, 'ready'>;
 }
 
 /** Limit of retries if the password changes between its check and the creation of the token. */
@@ -63,7 +63,7 @@ export class Logins {
    * @throws EtcdError AuthNotEnabled, AuthFailed, NoPasswordUser, and the errors of reads and writes
    */
   async logIn(userName: string, password: string, address: string): Promise<LoginResult> {
-    await this.#caughtUp();
+    await this.#dependencies.reads.ready();
     const { auth } = this.#dependencies;
     if (!auth.isEnabled) throw new EtcdError('AuthNotEnabled');
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -95,12 +95,6 @@ export class Logins {
 
   #hashOf(userName: string): string | undefined {
     return this.#dependencies.auth.user(userName)?.password.toString('latin1');
-  }
-
-  #caughtUp(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#dependencies.reads.wait((error) => (error === null ? resolve() : reject(error)));
-    });
   }
 
   #propose(name: string): Promise<LoginResult> {

@@ -89,9 +89,7 @@ export async function putRequest(
 }
 
 async function readAll(input: AsyncIterable<Buffer>): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of input) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  return Buffer.concat(await Array.fromAsync(input));
 }
 
 async function runPut(session: Session, invocation: Invocation): Promise<void> {

@@ -141,8 +141,7 @@ export class Compressor {
 
   async #compressPart(compression: Compression): Promise<void> {
     const { message, done } = compression;
-    const progress = this.#begun.get(compression) ?? begin();
-    this.#begun.set(compression, progress);
+    const progress = this.#begun.getOrInsertComputed(compression, begin);
     const isWritten = await writePart(progress, message).catch(() => false);
     if (!this.#begun.has(compression)) return;
     if (isWritten && progress.offset < message.length) {
