@@ -2,10 +2,7 @@ import { isUtf8 } from 'node:buffer';
 
 /** An invalid flag value. The reason is printed after `invalid value "v" for flag -x: `. */
 export class FlagValueError extends Error {
-  constructor(reason: string) {
-    super(reason);
-    this.name = 'FlagValueError';
-  }
+  override readonly name = 'FlagValueError';
 }
 
 export class OutOfRangeError extends FlagValueError {

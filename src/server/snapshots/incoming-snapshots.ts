@@ -13,8 +13,6 @@ import type { StagingDirectory } from './staging.js';
 export interface IncomingSnapshotOptions {
   /** `<data-dir>/member/snap`. */
   readonly snapDirectory: string;
-  /** Larger databases are refused (default: no limit except the disk). */
-  readonly maxDatabaseBytes?: number;
 }
 
 /**
@@ -189,19 +187,13 @@ export class IncomingSnapshots {
     await staging.clean([...awaited, this.#lastStaged, index]);
   }
 
-  /** Ends the stream when the member stops, or the database is too large. */
+  /** Ends the stream when the member stops, or the disk has no space for it. */
   async *#limited(
     database: AsyncIterable<Buffer>,
     takeSpace: (sizeBytes: number) => Promise<void>,
   ): AsyncGenerator<Buffer> {
-    const { maxDatabaseBytes = Number.POSITIVE_INFINITY } = this.#options;
-    let sizeBytes = 0;
     for await (const chunk of database) {
       this.#stopping.signal.throwIfAborted();
-      sizeBytes += chunk.length;
-      if (sizeBytes > maxDatabaseBytes) {
-        throw new SnapshotRefusedError(`the database is larger than ${maxDatabaseBytes} bytes`);
-      }
       await takeSpace(chunk.length);
       yield chunk;
     }

@@ -106,8 +106,6 @@ export class Sender {
   #diskBytes = 0;
   /** Total size of the queued responses that were sent or discarded since the connection was opened. */
   unqueuedBytes = 0;
-  /** The initial window for sending on new streams. */
-  initialStreamWindow = DEFAULT_WINDOW_BYTES;
   /** Number of DATA and HEADERS frames sent. Each allows the client some window updates and a ping. */
   framesSent = 0;
 

@@ -30,19 +30,18 @@ interface Receiver {
 }
 
 interface ReceiverOptions {
-  maxDatabaseBytes?: number;
   disk?: Disk;
   isAwaited?: (index: number) => boolean;
 }
 
 function createReceiver(test: TestContext, options: ReceiverOptions = {}): Receiver {
-  const { maxDatabaseBytes, disk = nodeDisk, isAwaited = () => false } = options;
+  const { disk = nodeDisk, isAwaited = () => false } = options;
   const directory = temporaryDirectory(test);
   const snapDirectory = join(directory, 'snap');
   mkdirSync(snapDirectory);
   const staging = new StagingDirectory(directory, disk);
   const incoming = new IncomingSnapshots(
-    maxDatabaseBytes === undefined ? { snapDirectory } : { snapDirectory, maxDatabaseBytes },
+    { snapDirectory },
     {
       staging,
       disk,
@@ -157,17 +156,6 @@ for (const version of ['3.7.1', '3.4.23'] as const) {
 
 describe('databases on their way in', () => {
   const database = etcdDatabase('3.7.1');
-
-  it('may not be larger than the limit', async (test) => {
-    const { incoming, content } = createReceiver(test, {
-      maxDatabaseBytes: database.bytes.length - 1,
-    });
-    await assert.rejects(
-      incoming.save(stateAt(database.index), streamOf(database.bytes)),
-      SnapshotRefusedError,
-    );
-    assert.deepEqual(content(), ['snap']);
-  });
 
   it('leave nothing behind on a disk that is full, or that cannot rename', async (test) => {
     for (const fault of ['write', 'rename'] as const) {

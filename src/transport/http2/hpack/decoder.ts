@@ -4,10 +4,7 @@ import { STATIC_TABLE, STATIC_TABLE_LENGTH } from './static-table.js';
 
 /** The header block cannot be decoded: a connection error COMPRESSION_ERROR (RFC 9113 §4.3). */
 export class HpackError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = 'HpackError';
-  }
+  override readonly name = 'HpackError';
 }
 
 /** Valid lengths, indexes and sizes in a header block are much smaller. */

@@ -2,10 +2,7 @@
 
 /** The string is not valid Huffman code. */
 export class HuffmanError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = 'HuffmanError';
-  }
+  override readonly name = 'HuffmanError';
 }
 
 /**
