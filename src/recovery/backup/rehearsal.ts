@@ -60,12 +60,8 @@ export async function rehearseRestore(
     },
     dependencies,
   );
-  const restored = await Replay.open(backendDirectory(dataDir), dependencies);
-  try {
-    observer.checkRestored(await restored.hash());
-  } finally {
-    await restored.close();
-  }
+  await using restored = await Replay.open(backendDirectory(dataDir), dependencies);
+  observer.checkRestored(await restored.hash());
   return { index, revision, unixMs, matched: recorded };
 }
 

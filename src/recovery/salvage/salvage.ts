@@ -157,27 +157,23 @@ export class Salvage {
 
   async #applyLog(backendPath: string, extent: 'not' | 'up to a gap' | 'all'): Promise<Draft> {
     const log = this.#log;
-    const replay = await Replay.open(backendPath, this.#dependencies);
-    try {
-      const { index: start, term } = replay;
-      // With another term there, the entries after it were never committed, or are of another cluster.
-      const fits = term === 0 || term === (log.termOf(start) ?? term);
-      const applies = extent === 'all' || (extent === 'up to a gap' && fits);
-      for await (const entry of applies ? log.entriesAfter(start) : []) {
-        if (extent !== 'all' && entry.index > replay.index + 1) break;
-        await replay.apply(entry);
-      }
-      await replay.sync();
-      return {
-        backendPath,
-        index: replay.index,
-        revision: replay.revision,
-        isExact: true,
-        notes: [],
-      };
-    } finally {
-      await replay.close();
+    await using replay = await Replay.open(backendPath, this.#dependencies);
+    const { index: start, term } = replay;
+    // With another term there, the entries after it were never committed, or are of another cluster.
+    const fits = term === 0 || term === (log.termOf(start) ?? term);
+    const applies = extent === 'all' || (extent === 'up to a gap' && fits);
+    for await (const entry of applies ? log.entriesAfter(start) : []) {
+      if (extent !== 'all' && entry.index > replay.index + 1) break;
+      await replay.apply(entry);
     }
+    await replay.sync();
+    return {
+      backendPath,
+      index: replay.index,
+      revision: replay.revision,
+      isExact: true,
+      notes: [],
+    };
   }
 
   /** Adds the later revisions to a consistent state that is as new as the metadata, or newer. */
