@@ -85,3 +85,14 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
     startedUnixMs: clock.unixMs(),
   };
 }
+
+/** Runs `use` with queries of another timeout. They end with it, or with the start. */
+export async function withQueries<Result>(
+  timeoutMs: number,
+  start: Start,
+  use: (queries: ClusterQueries) => Promise<Result>,
+): Promise<Result> {
+  using queries = new ClusterQueries({ timeoutMs }, start);
+  const forget = start.scope.onClose(() => queries.close());
+  return await use(queries).finally(forget);
+}

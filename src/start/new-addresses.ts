@@ -8,13 +8,13 @@ import { crc32c } from '../base/crc32c.js';
 import { causesOf, errorText, WRONG_HOST_CODE } from '../base/errors.js';
 import { areSameUrls, listText, nowhere, urlsOf } from '../base/new-addresses.js';
 import { type Destination, formatId } from '../membership/index.js';
-import { ClusterQueries, type Standing } from '../peer/index.js';
+import type { ClusterQueries, Standing } from '../peer/index.js';
 import type { MemberData } from '../server/member-data.js';
 import type { InitialMember, ServerOptions } from '../server/options.js';
 import { appliedPosition } from '../server/raft-node.js';
 import type { Identity } from '../server/state/initial-cluster.js';
 import { addressesAfter, isMove, type MemberAddress } from '../server/state/log-membership.js';
-import type { Start } from './context.js';
+import { type Start, withQueries } from './context.js';
 import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
 import { entriesUpTo } from './force-new-cluster.js';
 import { identify } from './identity.js';
@@ -307,21 +307,6 @@ async function ask(
   return hasSameList
     ? answer('same-list')
     : answer('other-list', 'runs without this --new-addresses');
-}
-
-async function withQueries<Result>(
-  timeoutMs: number,
-  start: Start,
-  use: (queries: ClusterQueries) => Promise<Result>,
-): Promise<Result> {
-  const queries = new ClusterQueries({ timeoutMs }, start);
-  const forget = start.scope.onClose(() => queries.close());
-  try {
-    return await use(queries);
-  } finally {
-    forget();
-    queries.close();
-  }
 }
 
 /**

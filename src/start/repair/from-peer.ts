@@ -3,7 +3,7 @@ import { invariant } from '../../base/invariant.js';
 import { continues, descendsFrom } from '../../base/timeline.js';
 import type { Landmark } from '../../membership/index.js';
 import {
-  ClusterQueries,
+  type ClusterQueries,
   fetchState,
   PeerRequestError,
   STATE_REFUSAL,
@@ -17,7 +17,7 @@ import { parseConfState } from '../../server/state/conf-state.js';
 import { Backend, Bucket, DATA_FORMAT } from '../../storage/backend/index.js';
 import { promised } from '../../storage/disk.js';
 import { openWal, WalError } from '../../storage/wal/index.js';
-import type { Start } from '../context.js';
+import { type Start, withQueries } from '../context.js';
 import type { PlanFailure } from '../facts.js';
 import { contradict } from '../landmarks.js';
 import { walParts } from '../raft-log.js';
@@ -42,17 +42,15 @@ const FINAL_STATUSES: readonly (number | undefined)[] = [
  * A member that does not offer its state in time may have lost power, so the others are tried
  * first. It is added to `slowUrls`, and gets more time in the next round.
  */
-export async function copyFromPeer(
+export function copyFromPeer(
   log: OwnLog,
   slowUrls: Set<string>,
   start: Start,
 ): Promise<StoreCopy | PlanFailure> {
-  const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, start);
-  const forget = start.scope.onClose(() => queries.close());
   const urls = new Set(log.peerUrls);
   const problems: string[] = [];
   let isFinal = true;
-  try {
+  return withQueries(QUERY_TIMEOUT_MS, start, async (queries) => {
     // The loop also reaches the URLs that are added meanwhile.
     for (const url of urls) {
       const askedMs = start.clock.nowMs();
@@ -77,10 +75,7 @@ export async function copyFromPeer(
       }
     }
     return { text: `no member has sent its state (${problems.join(', ')})`, isFinal };
-  } finally {
-    forget();
-    queries.close();
-  }
+  });
 }
 
 function isOfOtherTimeline({ saved }: OwnLog, standing: Standing | undefined): boolean {
