@@ -2,15 +2,22 @@ import { bytesOfText, textOfBytes } from '../../../base/byte-text.js';
 import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
-import { Auth, type AuthRoleGetResponse } from '../../../proto/generated/etcdserverpb.js';
+import {
+  Auth,
+  type AuthRoleGetResponse,
+  type ResponseHeader,
+} from '../../../proto/generated/etcdserverpb.js';
+import type { Init } from '../../../proto/wire.js';
 import { onlyArgument } from '../../framework/command.js';
 import { badArguments, type CommandError } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
+import type { Method } from '../connection.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
 import type { Result } from '../output/result.js';
 import { roleText } from '../output/role-text.js';
+import type { Session } from '../session.js';
 
 function onlyName(invocation: Invocation, name: string): string {
   return onlyArgument(invocation, `role ${name} command requires role name as its argument`);
@@ -35,6 +42,19 @@ export function roleResult(name: string, response: AuthRoleGetResponse): Result 
   });
 }
 
+type Changed = { header: ResponseHeader | undefined };
+
+/** Changes a user or a role, and prints `text`. */
+export async function changeAuth<Request>(
+  session: Session,
+  method: Method<Request, Changed> & { readonly response: { encode(message: Changed): Buffer } },
+  request: Init<NoInfer<Request>>,
+  text: string,
+): Promise<void> {
+  const connection = await session.connect();
+  session.print(plainResult(await connection.unary(method, request), method, text, { fields: [] }));
+}
+
 const TYPE_NAMES: Readonly<Record<number, string>> = {
   [Permission_Type.READ]: 'READ',
   [Permission_Type.WRITE]: 'WRITE',
@@ -49,11 +69,7 @@ const add: Command = {
   options: [],
   async run(session, invocation) {
     const name = onlyName(invocation, 'add');
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.roleAdd, { name });
-    session.print(
-      plainResult(response, Auth.methods.roleAdd, `Role ${name} created\n`, { fields: [] }),
-    );
+    await changeAuth(session, Auth.methods.roleAdd, { name }, `Role ${name} created\n`);
   },
 };
 
@@ -63,11 +79,7 @@ const remove: Command = {
   options: [],
   async run(session, invocation) {
     const role = onlyName(invocation, 'delete');
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.roleDelete, { role });
-    session.print(
-      plainResult(response, Auth.methods.roleDelete, `Role ${role} deleted\n`, { fields: [] }),
-    );
+    await changeAuth(session, Auth.methods.roleDelete, { role }, `Role ${role} deleted\n`);
   },
 };
 
@@ -149,10 +161,8 @@ const grantPermission: Command = {
     const permType = PERMISSION_TYPES[type.toUpperCase()];
     if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
     const perm = { permType, ...permittedRange(invocation, range) };
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.roleGrantPermission, { name, perm });
     const text = `Role ${name} updated\n`;
-    session.print(plainResult(response, Auth.methods.roleGrantPermission, text, { fields: [] }));
+    await changeAuth(session, Auth.methods.roleGrantPermission, { name, perm }, text);
   },
 };
 
@@ -167,14 +177,8 @@ const revokePermission: Command = {
       throw badArguments(`role revoke-permission command requires ${expected}`);
     }
     const { key, rangeEnd } = permittedRange(invocation, range);
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.roleRevokePermission, {
-      role,
-      key,
-      rangeEnd,
-    });
     const text = `Permission of ${revoked(range[0] ?? '', rangeEnd)} is revoked from role ${role}\n`;
-    session.print(plainResult(response, Auth.methods.roleRevokePermission, text, { fields: [] }));
+    await changeAuth(session, Auth.methods.roleRevokePermission, { role, key, rangeEnd }, text);
   },
 };
 

@@ -7,7 +7,7 @@ import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
 import { askPassword, readPasswordLine } from '../passwords.js';
 import type { Session } from '../session.js';
-import { roleResult } from './role.js';
+import { changeAuth, roleResult } from './role.js';
 
 const INTERACTIVE: OptionSpec = {
   ...booleanOption('interactive', 'ask for the password; if false, read it from stdin'),
@@ -68,11 +68,7 @@ const add: Command = {
   ],
   async run(session, invocation) {
     const user = await newUser(session, invocation);
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.userAdd, user);
-    session.print(
-      plainResult(response, Auth.methods.userAdd, `User ${user.name} created\n`, { fields: [] }),
-    );
+    await changeAuth(session, Auth.methods.userAdd, user, `User ${user.name} created\n`);
   },
 };
 
@@ -82,11 +78,7 @@ const remove: Command = {
   options: [],
   async run(session, invocation) {
     const name = onlyName(invocation, 'delete');
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.userDelete, { name });
-    session.print(
-      plainResult(response, Auth.methods.userDelete, `User ${name} deleted\n`, { fields: [] }),
-    );
+    await changeAuth(session, Auth.methods.userDelete, { name }, `User ${name} deleted\n`);
   },
 };
 
@@ -136,10 +128,8 @@ const passwd: Command = {
   async run(session, invocation) {
     const name = onlyName(invocation, 'passwd');
     const password = await newPassword(session, invocation, name);
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.userChangePassword, { name, password });
     const text = 'Password updated\n';
-    session.print(plainResult(response, Auth.methods.userChangePassword, text, { fields: [] }));
+    await changeAuth(session, Auth.methods.userChangePassword, { name, password }, text);
   },
 };
 
@@ -150,10 +140,8 @@ const grantRole: Command = {
   async run(session, invocation) {
     const complaint = 'user grant command requires user name and role name as its argument';
     const { user, role } = userAndRole(invocation, complaint);
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.userGrantRole, { user, role });
     const text = `Role ${role} is granted to user ${user}\n`;
-    session.print(plainResult(response, Auth.methods.userGrantRole, text, { fields: [] }));
+    await changeAuth(session, Auth.methods.userGrantRole, { user, role }, text);
   },
 };
 
@@ -164,10 +152,8 @@ const revokeRole: Command = {
   async run(session, invocation) {
     const complaint = 'user revoke-role requires user name and role name as its argument';
     const { user, role } = userAndRole(invocation, complaint);
-    const connection = await session.connect();
-    const response = await connection.unary(Auth.methods.userRevokeRole, { name: user, role });
     const text = `Role ${role} is revoked from user ${user}\n`;
-    session.print(plainResult(response, Auth.methods.userRevokeRole, text, { fields: [] }));
+    await changeAuth(session, Auth.methods.userRevokeRole, { name: user, role }, text);
   },
 };
 
