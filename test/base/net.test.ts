@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { Agent, createServer as createHttpServer, request } from 'node:http';
 import { type AddressInfo, createServer, type Server, Socket } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
+import { unlessAborted } from '../../src/base/abort.js';
 import { dialing, requestOver } from '../../src/base/go/http-client.js';
 import {
   type Attempt,
@@ -11,7 +12,6 @@ import {
   dial,
   firstConnected,
   probeWhenIdle,
-  unlessAborted,
 } from '../../src/base/go/net.js';
 import { tunnelProxyFor } from '../../src/base/go/tunnel.js';
 import { silentLogger } from '../../src/base/logger.js';

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { unlessAborted } from '../../base/abort.js';
 import type { Random } from '../../base/random.js';
 import { type Disk, hasCode, readWholeFile } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
@@ -100,17 +101,12 @@ export class DirectoryRecords implements ConditionalRecords {
     signal?.throwIfAborted();
     if (this.#isBusy) throw new BackupError(`${this.#root} has not answered an earlier call yet`);
     this.#isBusy = true;
-    return await new Promise<T>((resolve, reject) => {
-      const abort = (): void => reject(signal?.reason);
-      signal?.addEventListener('abort', abort);
-      work()
-        .catch((error: unknown) => this.#explain(error))
-        .finally(() => {
-          this.#isBusy = false;
-          signal?.removeEventListener('abort', abort);
-        })
-        .then(resolve, reject);
-    });
+    const ended = work()
+      .catch((error: unknown) => this.#explain(error))
+      .finally(() => {
+        this.#isBusy = false;
+      });
+    return await (signal === undefined ? ended : unlessAborted(ended, signal));
   }
 
   /** The root is never created: a share that is not mounted must not look like an empty one. */

@@ -1,7 +1,9 @@
 /** TCP with the defaults of Go's package `net`. Every socket that is opened or accepted gets them from here. */
+
 import type { LookupAddress } from 'node:dns';
 import { setMaxListeners } from 'node:events';
 import { connect, isIP, type LookupFunction, Socket } from 'node:net';
+import { unlessAborted } from '../abort.js';
 import { type Clock, systemClock } from '../clock.js';
 import { systemNames } from '../system-names.js';
 
@@ -172,16 +174,6 @@ async function connectTo(target: TcpTarget, signal: AbortSignal): Promise<Socket
   // Probes that give up after 10 s would do more harm than good: all callers have timeouts or pings.
   if (CAN_SPACE_PROBES) probeWhenIdle(socket);
   return socket;
-}
-
-/** Rejects with the signal's reason, if that comes first. */
-export function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    signal.addEventListener('abort', abort);
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
-  });
 }
 
 /** Runs an attempt with a time limit, and with `outer` as a further reason to end it. */

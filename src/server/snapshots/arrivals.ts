@@ -1,3 +1,4 @@
+import { unlessAborted } from '../../base/abort.js';
 import type { Scope } from '../../base/scope.js';
 import type { Message, NodeId, SnapshotMetadata } from '../../raft/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
@@ -141,9 +142,5 @@ function nextUnlessAborted(
   signal: AbortSignal,
 ): Promise<IteratorResult<Buffer>> {
   signal.throwIfAborted();
-  const { promise, resolve, reject } = Promise.withResolvers<IteratorResult<Buffer>>();
-  const abort = (): void => reject(signal.reason);
-  signal.addEventListener('abort', abort);
-  pieces.next().then(resolve, reject);
-  return promise.finally(() => signal.removeEventListener('abort', abort));
+  return unlessAborted(pieces.next(), signal);
 }

@@ -1,4 +1,5 @@
 import { S3 } from '@aws-sdk/client-s3';
+import { unlessAborted } from '../../../base/abort.js';
 import type { Clock } from '../../../base/clock.js';
 import { type BackOff, backOffMs, Scope } from '../../../base/scope.js';
 import { checkAnswer, S3Error } from './answers.js';
@@ -107,10 +108,7 @@ export class S3Client {
     signal?.addEventListener('abort', abort);
     const forget = this.#scope.onClose(() => running.abort(new Error('the storage is closed')));
     try {
-      return await new Promise<Result>((resolve, reject) => {
-        running.signal.addEventListener('abort', () => reject(running.signal.reason));
-        work(running.signal).then(resolve, reject);
-      });
+      return await unlessAborted(work(running.signal), running.signal);
     } finally {
       forget();
       signal?.removeEventListener('abort', abort);
