@@ -204,10 +204,9 @@ export class KvJudge {
   }
 
   #changesAt(revision: number): string[] {
-    const revisions = this.#revisions;
-    return revisions
+    return this.#revisions
       .at(revision)
-      .map(({ key, stored }) => changeText(key, stored?.value, revisions.leaseOf(key, revision)));
+      .map(({ key, stored }) => changeText(key, stored?.value, stored?.lease));
   }
 }
 
