@@ -220,6 +220,14 @@ export class ProcessDisk extends TreeDisk implements DatabaseDisk {
     this.openDatabase = openSimDatabase(disk, life);
   }
 
+  async moveDatabase(from: string, to: string): Promise<void> {
+    const disk = this.#disk;
+    const move = (): void => {
+      disk.directory(to).records = disk.databaseOf(from)?.copy();
+    };
+    await disk.carryOut(this.#life, move, move, { kind: 'names' });
+  }
+
   async open(path: string, mode: OpenMode): Promise<DiskFile> {
     const disk = this.#disk;
     if (disk.isOutOfHandles) throw systemError('EMFILE', path);

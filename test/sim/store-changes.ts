@@ -9,7 +9,11 @@ import {
 } from '../../src/storage/backend/buckets.js';
 import { DeletedKeys } from '../../src/storage/backend/deleted-keys.js';
 import { encodeNumber } from '../../src/storage/backend/numbers.js';
-import { HEADER_BYTES, hasChecksum } from '../../src/storage/backend/record-checksum.js';
+import {
+  HEADER_BYTES,
+  hasChecksum,
+  RecordChecksums,
+} from '../../src/storage/backend/record-checksum.js';
 import type { Dice } from '../support/dice.js';
 import type { SimMachine } from './member.js';
 import type { Change, StoredRecords } from './stored-records.js';
@@ -81,14 +85,16 @@ export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   const metadata = disk.databaseOf(`${backendPath}/${METADATA_DIRECTORY}`);
   const format = records?.get(local('format'))?.readUInt32BE(4);
   if (!records || !metadata || format !== 3 || machine.hasDamagedStore) return;
+  if (dice.chance(20)) {
+    leaveRevisionsBare(records, metadata);
+    return;
+  }
   records.apply(joined(records, metadata));
   records.sync();
   disk.lose(`${backendPath}/${METADATA_DIRECTORY}`);
   disk.lose(`${backendPath}/${PURGE_MARK}`);
   if (dice.chance(40)) return;
   const { values } = records.view();
-  const bare = (value: Buffer): Buffer =>
-    hasChecksum(value) ? value.subarray(HEADER_BYTES) : value;
   const changes: Change[] = [...values].map(([key, value]) => [key, bare(value)]);
   changes.push([local('sum'), undefined], [local('bare-from'), undefined]);
   const live = values.get(local('live'));
@@ -99,6 +105,19 @@ export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   }
   records.apply(changes);
   records.sync();
+}
+
+const bare = (value: Buffer): Buffer => (hasChecksum(value) ? value.subarray(HEADER_BYTES) : value);
+
+/** As after a migration in place that has not reached them. */
+function leaveRevisionsBare(records: StoredRecords, metadata: StoredRecords): void {
+  const revisions = [...records.view().values].filter(([key]) => isRevision(key));
+  records.apply(revisions.map(([key, value]) => [key, bare(value)]));
+  const key = local('bare-from');
+  metadata.apply([
+    [key, new RecordChecksums().stored(Buffer.from(key, 'latin1'), Buffer.alloc(1))],
+  ]);
+  for (const part of [records, metadata]) part.sync();
 }
 
 /** The changes that make the revisions a whole store of format 2. */

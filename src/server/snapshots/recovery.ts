@@ -3,7 +3,6 @@ import type { Logger } from '../../base/logger.js';
 import {
   assertNotInUse,
   Backend,
-  finishInterruptedMigration,
   hasReplaced,
   moveIntoPlace,
   type ReplaceStep,
@@ -87,7 +86,6 @@ export async function consistentIndexOf(
   dependencies: Pick<RecoveryDependencies, 'disk' | 'clock' | 'logger'>,
 ): Promise<number> {
   const { disk, clock, logger } = dependencies;
-  await finishInterruptedMigration(path, disk);
   if (!(await disk.exists(path))) return 0;
   await using backend = await Backend.open({ path }, { clock, logger, disk });
   return backend.consistentIndex;

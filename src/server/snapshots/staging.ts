@@ -2,8 +2,7 @@ import { join } from 'node:path';
 import type { Disk } from '../../storage/disk.js';
 
 const STAGED_NAME = /^backend-([0-9a-f]{16})$/;
-/** Also matches what the migration of such a store leaves beside it. */
-const PART_NAME = /^backend-[0-9a-f]{16}\.part\b/;
+const PART_NAME = /^backend-[0-9a-f]{16}\.part$/;
 const PART_SUFFIX = '.part';
 
 const hex16 = (index: number): string => index.toString(16).padStart(16, '0');

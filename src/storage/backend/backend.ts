@@ -26,7 +26,7 @@ import type { StoreRange } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
 import { OldStoreError } from './old-store/layout.js';
-import { finishInterruptedMigration, migrate } from './old-store/migrate.js';
+import { migrate } from './old-store/migrate.js';
 import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
@@ -147,7 +147,6 @@ export class Backend {
    */
   static async open(options: BackendOptions, dependencies: BackendDependencies): Promise<Backend> {
     const { disk = nodeDisk, logger, clock } = dependencies;
-    await finishInterruptedMigration(options.path, disk);
     return await Backend.openAsItIs(options, dependencies).catch(async (error: unknown) => {
       if (!(error instanceof OldStoreError)) throw error;
       const tools = { disk, logger, clock };

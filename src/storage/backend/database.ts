@@ -105,6 +105,8 @@ export type OpenDatabase = (
  */
 export interface DatabaseDisk extends Disk {
   readonly openDatabase: OpenDatabase;
+  /** Gives a closed database the records of another, in one durable step. */
+  moveDatabase(from: string, to: string): Promise<void>;
 }
 
 export function hasDatabases(disk: Disk): disk is DatabaseDisk {

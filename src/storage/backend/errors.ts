@@ -51,11 +51,6 @@ export class BackendFormatError extends BackendError {
   override readonly name = 'BackendFormatError';
 }
 
-/** The disk is too full to migrate the store. */
-export class BackendSpaceError extends BackendError {
-  override readonly name = 'BackendSpaceError';
-}
-
 /** A write has failed; the backend accepts no more writes in this process. */
 export class BackendFailedError extends BackendError {
   override readonly name = 'BackendFailedError';

@@ -11,7 +11,7 @@ import { BackendCorruptError, BackendFormatError } from './errors.js';
 import { FIRST_KEY } from './level-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
 import { assertNotOneDatabase, OldStoreError } from './old-store/layout.js';
-import { countOnce, removeOldMetadata } from './old-store/leftovers.js';
+import { removeOldMetadata, settleBareRecords } from './old-store/leftovers.js';
 import { PurgeTraces } from './purges.js';
 import { RecordChecksums } from './record-checksum.js';
 import { SplitDatabase, type SplitDependencies } from './split-database.js';
@@ -59,7 +59,7 @@ export async function openInFormat(
     if (isNew) await create(path, revisions, metadata);
     const purges = new PurgeTraces(disk, path);
     const split = await SplitDatabase.open(revisions, metadata, { ...dependencies, purges });
-    await countOnce(path, split, purges);
+    await settleBareRecords(path, split, { disk, purges });
     const checked = new CheckedDatabase(split);
     await checked.load(await purges.readMark());
     await removeOldMetadata(split);

@@ -29,7 +29,6 @@ export { DATA_FORMAT } from './format.js';
 export { type FrozenState, recordsOf } from './frozen-state.js';
 export { assertNotInUse } from './level-start.js';
 export type { CheckProgress, RecordVisitor } from './leveldb/index.js';
-export { finishInterruptedMigration } from './old-store/migrate.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
 export { byListShare, hadSpace, type SpaceRegion } from './space.js';

@@ -30,8 +30,8 @@ import {
 export const LONG_MANIFEST_BYTES = 2 << 20;
 /** More than the manifest needs for a table of revisions. */
 const MANIFEST_BYTES_PER_TABLE = 128;
-/** The directory of the empty LevelDB in {@link whileLocked}. */
-const SCRATCH = 'rewriting';
+/** The directory that exists during {@link whileLocked}. */
+export const SCRATCH = 'rewriting';
 
 /** See `OpenDatabase`. */
 export async function openLevelDatabase(
@@ -48,7 +48,7 @@ export async function openLevelDatabase(
   await repairLogs(manifest, logger);
   await FrozenTables.removeLeft({ disk, path: options.path });
   await disk.removeTree(join(options.path, SCRATCH));
-  await removeUnlisted(manifest);
+  if ((await freeSpaceIn(disk, options.path, 'besideReader')) < 0) await removeUnlisted(manifest);
   await shortenLongManifest(manifest);
   const store = await openWithLogs(manifest, options, dependencies);
   return new LevelDatabase(store, manifest, options, clock);
@@ -110,11 +110,15 @@ async function shortenLongManifest(manifest: ManifestReader): Promise<void> {
  * Holds the lock of a closed database. Node.js cannot lock files, so an empty LevelDB in a scratch directory takes it,
  * through a second name of the file `LOCK`.
  */
-async function whileLocked<T>({ disk, path }: ManifestReader, work: () => Promise<T>): Promise<T> {
+export async function whileLocked<T>(
+  { disk, path }: ManifestReader,
+  work: () => Promise<T>,
+): Promise<T> {
+  const scratch = join(path, SCRATCH);
+  if (hasDatabases(disk)) return await work().finally(() => disk.removeTree(scratch));
   const release = await reserveDirectory(path);
   if (release === undefined)
     throw new BackendLockedError(`backend: ${path} is in use by this process`);
-  const scratch = join(path, SCRATCH);
   try {
     await disk.makeDirectory(scratch);
     // Without links, the lock keeps out only those that do the same work.
@@ -130,9 +134,8 @@ async function whileLocked<T>({ disk, path }: ManifestReader, work: () => Promis
  * Removes tables of interrupted merges. LevelDB does that too, but only after it has written its logs to new tables. If the
  * disk is full because of these files, it never gets that far.
  */
-async function removeUnlisted(manifest: ManifestReader): Promise<void> {
+export async function removeUnlisted(manifest: ManifestReader): Promise<void> {
   const { disk, path } = manifest;
-  if ((await freeSpaceIn(disk, path, 'besideReader')) >= 0) return;
   const files = await manifest.read();
   const listed = new Set(files?.levels.flat().map(tableName));
   const names = await disk.readDirectory(path);

@@ -8,12 +8,13 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
 import { Backend, BackendCorruptError, checkOpening } from '../../../src/storage/backend/index.js';
+import { ManifestReader, tableName } from '../../../src/storage/backend/leveldb/index.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { ObservedDisk } from '../support/observed-disk.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
-import { inLevel, LEFTOVERS, OLD_STORES } from './old-store.js';
+import { inLevel, LEFTOVERS, OLD_STORES, putChecked } from './old-store.js';
 import { loggerInto, usedBytesOf, Volume } from './volume.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
@@ -46,7 +47,9 @@ async function assertOpensWhole(path: string, count = ENTRIES, disk?: Disk): Pro
   } finally {
     await backend.close();
   }
-  assert.deepEqual(readdirSync(dirname(path)), ['backend']);
+  const listed = (await new ManifestReader(nodeDisk, path).read())?.levels.flat().map(tableName);
+  const left = readdirSync(path).filter((name) => /\.ldb$|rewriting/.test(name));
+  assert.deepEqual(left.sort(), listed?.sort());
 }
 
 for (const [name, change] of Object.entries(OLD_STORES)) {
@@ -68,13 +71,16 @@ for (const [name, change] of Object.entries(OLD_STORES)) {
 }
 
 for (const [name, change] of Object.entries(LEFTOVERS)) {
-  test(`format 3 with ${name} opens in place, also on a full disk`, async (t) => {
+  test(`format 3 with ${name} is not copied, and needs little space or none`, async (t) => {
     const path = await storeOf(t, change);
-    const { ino } = statSync(path);
+    const { ino } = statSync(join(path, 'metadata'));
     assert.equal((await checkOpening(path, dependencies)).consistentIndex, ENTRIES);
-    await assertOpensWhole(path, ENTRIES, new Volume(path, 0).disk);
+    const { disk } = new Volume(path, 0);
+    if (name.includes('checksums'))
+      await assert.rejects(open(path, disk), /needs \d+ bytes \(5 MiB/);
+    else await assertOpensWhole(path, ENTRIES, disk);
     await assertOpensWhole(path);
-    assert.equal(statSync(path).ino, ino);
+    assert.equal(statSync(join(path, 'metadata')).ino, ino);
     const keys = await inLevel(path, (store) => store.keys().all());
     assert.deepEqual(
       keys.filter((key) => key[0] !== 6),
@@ -104,58 +110,86 @@ for (const [name, damage, change] of DAMAGE) {
   });
 }
 
-/** Copies of the store's parent directory, as a kill or a power failure before each step leaves it. */
+/** Copies of the store, as a kill or a power failure before each step leaves it. */
 async function interruptions(t: TestContext, path: string, losesPower: boolean) {
   const copies: string[] = [];
+  const scratch = join(path, 'rewriting');
   let last = '';
   const disk = new ObservedDisk((operation) => {
-    // A start only removes what is inside the new directories, so one state for each set of directories is enough.
-    const state = readdirSync(dirname(path), { recursive: true })
-      .filter((name) => !/\d|LOG|held|STARTS/.test(`${name}`))
-      .join();
-    if (state === last && !operation.startsWith('rename')) return;
+    // A start only removes the scratch directory, so its content does not matter.
+    const state = readdirSync(path).join();
+    if (state === last && operation.includes(scratch) && !operation.startsWith('rename')) return;
     last = state;
-    const copy = temporaryDirectory(t);
-    cpSync(dirname(path), copy, { recursive: true });
-    if (losesPower) disk.losePower(dirname(path), copy);
-    copies.push(join(copy, 'backend'));
+    const copy = join(temporaryDirectory(t), 'backend');
+    cpSync(path, copy, { recursive: true, filter: (name) => dirname(name) !== scratch });
+    if (losesPower) disk.losePower(path, copy);
+    copies.push(copy);
   });
   await (await open(path, disk)).close();
   return copies;
 }
 
+/** As the version that wrote the store reads it. */
+function recordsOf(t: TestContext, path: string) {
+  const copy = temporaryDirectory(t);
+  cpSync(path, copy, { recursive: true });
+  return inLevel(copy, (store) => store.iterator().all());
+}
+
 for (const losesPower of [false, true]) {
-  test(`after a ${losesPower ? 'power failure' : 'kill'} before any step, the next start goes on`, async (t) => {
+  test(`after a ${losesPower ? 'power failure' : 'kill'} before any step, the store is the old one or the new`, async (t) => {
     const path = await storeOf(t, OLD_STORES['format 1']);
+    const before = await recordsOf(t, path);
     // Everything is in tables, as if the earlier version had synced it.
     await inLevel(path, async () => {});
-    const before = filesOf(path);
+    const current = readFileSync(join(path, 'CURRENT'), 'utf8');
     const states = new Set<string>();
     for (const copy of await interruptions(t, path, losesPower)) {
-      const isNew = existsSync(join(copy, 'metadata'));
-      if (!isNew)
-        assert.deepEqual(filesOf(existsSync(copy) ? copy : `${copy}.migration-old`), before);
-      states.add(isNew ? 'new' : existsSync(copy) ? 'old' : 'set aside');
+      const isOld = readFileSync(join(copy, 'CURRENT'), 'utf8') === current;
+      if (isOld) assert.deepEqual(await recordsOf(t, copy), before);
+      states.add(
+        `${isOld ? 'old' : 'new'}${existsSync(join(copy, 'metadata')) ? ' with metadata' : ''}`,
+      );
+      assert.equal((await checkOpening(copy, dependencies)).consistentIndex, ENTRIES);
       await assertOpensWhole(copy);
     }
-    assert.deepEqual([...states], ['old', 'set aside', 'new']);
+    assert.deepEqual([...states], ['old', 'old with metadata', 'new with metadata']);
   });
 }
 
 test('what the earlier version writes after an interruption is not lost', async (t) => {
   const copies = await interruptions(t, await storeOf(t, OLD_STORES['format 1']), false);
-  const setAside = copies.findIndex((copy) => !existsSync(copy));
-  const [before, between] = copies.slice(setAside - 1) as [string, string];
-  assert.ok(existsSync(`${before}.migration-copy`));
-  await inLevel(before, (store) => store.put(Buffer.from('\x07later'), Buffer.from('yes')));
-  const backend = await open(before);
+  const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
+  await inLevel(path, (store) => store.put(Buffer.from('\x07later'), Buffer.from('yes')));
+  await using backend = await open(path);
   assert.equal(backend.getSync('lease', Buffer.from('later'))?.toString(), 'yes');
-  await backend.close();
-  // Between the two renames, it finds no store and creates one.
-  mkdirSync(between);
-  await assert.rejects(open(between), /otherwise remove .*backend\. Then start again/);
-  await nodeDisk.removeTree(between);
-  await assertOpensWhole(between);
+});
+
+test('logs that an interrupted start of the earlier version has linked are taken over first', async (t) => {
+  const path = await storeOf(t, OLD_STORES['format 1']);
+  mkdirSync(join(path, 'held-logs'));
+  for (const name of readdirSync(path).filter((each) => each.endsWith('.log')))
+    cpSync(join(path, name), join(path, 'held-logs', name));
+  await assertOpensWhole(path);
+});
+
+test('revisions get their checksums in place, one region at a time', async (t) => {
+  const path = join(temporaryDirectory(t), 'backend');
+  const recordOf = (main: number) => Buffer.alloc(100_000, `\n${main}`);
+  const first = await open(path);
+  await first.close();
+  await inLevel(path, async (store) => {
+    for (let main = 1; main <= 500; main++) await store.put(storedKey(main), recordOf(main));
+  });
+  await inLevel(join(path, 'metadata'), async (store) => {
+    await putChecked(store, 'last', storedKey(500));
+    await putChecked(store, 'bare-from', Buffer.alloc(1));
+  });
+  await using backend = await open(path, new Volume(path, 32 << 20).disk);
+  await backend.checkComplete();
+  assert.equal(backend.liveBytes, 500 * 100_017);
+  assert.deepEqual(backend.getSync('key', revisionKey(250, 0)), recordOf(250));
+  assert.ok(usedBytesOf(path) < 51e6, `${usedBytesOf(path)}`);
 });
 
 test('a copy that does not fit is refused with the bytes that it needs, and they suffice', async (t) => {
@@ -163,12 +197,11 @@ test('a copy that does not fit is refused with the bytes that it needs, and they
   const before = filesOf(path);
   const volume = new Volume(dirname(path), 8 << 20);
   const refusal = await open(path, volume.disk).catch((error) => error.message);
-  const neededBytes = Number(/its copy needs (\d+) bytes/.exec(refusal)?.[1]);
+  const neededBytes = Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
   assert.deepEqual(filesOf(path), before);
-  assert.deepEqual(readdirSync(dirname(path)), ['backend']);
+  assert.ok(!existsSync(join(path, 'rewriting')));
   assert.ok(neededBytes < usedBytesOf(path) * 1.1 + (20 << 20), refusal);
-  // LevelDB's `LOG` changes its size.
-  volume.freeBytes = neededBytes - 4096;
+  volume.freeBytes = neededBytes - 300_000;
   await assert.rejects(open(path, volume.disk), { name: 'BackendSpaceError' });
   volume.freeBytes = neededBytes;
   await assertOpensWhole(path, 40_000, volume.disk);
@@ -181,12 +214,12 @@ test('a disk that fills during the copy gets its space back', async (t) => {
   const path = await storeOf(t, OLD_STORES['format 2']);
   const before = filesOf(path);
   const disk = new ObservedDisk((operation) => {
-    if (operation !== `make ${join(`${path}.migration-copy`, 'metadata')}`) return;
+    if (operation !== `make ${join(path, 'rewriting/copy/metadata')}`) return;
     throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   });
-  await assert.rejects(open(path, disk), /its copy needs \d+ bytes/);
+  await assert.rejects(open(path, disk), /that needs \d+ bytes/);
   assert.deepEqual(filesOf(path), before);
-  assert.deepEqual(readdirSync(dirname(path)), ['backend']);
+  assert.ok(!existsSync(join(path, 'rewriting')));
   await assertOpensWhole(path);
 });
 
@@ -197,7 +230,7 @@ test('a store that is in use is not migrated, and nobody can open it during the 
     await new Level(process.argv[1]).open().catch((error) => console.log(error.cause.code));`;
   let answer: string | undefined;
   const disk = new ObservedDisk((operation) => {
-    if (operation !== `rename ${path}`) return;
+    if (operation !== `rename ${join(path, 'CURRENT.tmp')}` || answer !== undefined) return;
     answer = String(
       spawnSync(process.execPath, ['--input-type=module', '-e', program, path]).stdout,
     );

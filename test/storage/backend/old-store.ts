@@ -14,7 +14,7 @@ export async function inLevel<T>(path: string, work: (store: LevelStore) => Prom
 const ALL = { gte: FIRST_KEY };
 const REVISIONS = { gte: Buffer.of(6), lt: Buffer.of(7) };
 
-function putChecked(store: LevelStore, name: string, value: Buffer): Promise<void> {
+export function putChecked(store: LevelStore, name: string, value: Buffer): Promise<void> {
   return store.put(localKey(name), new RecordChecksums().stored(localKey(name), value));
 }
 
@@ -68,15 +68,15 @@ export const OLD_STORES = {
     await addOriginals(path);
     await inLevel(path, (store) => store.put(FORMAT_KEY, encodeNumber(2)));
   },
-  async 'format 1 whose migration in place has not reached its revisions'(path: string) {
-    await inLevel(path, (store) => removeChecksums(store, REVISIONS));
-    await inLevel(join(path, 'metadata'), (store) => estimateCount(store, Buffer.alloc(1)));
-  },
 };
 
 /** What a migration in place has left in stores of format 3. */
 export const LEFTOVERS = {
   'the originals of its metadata': addOriginals,
+  async 'revisions without checksums'(path: string) {
+    await inLevel(path, (store) => removeChecksums(store, REVISIONS));
+    await inLevel(join(path, 'metadata'), (store) => estimateCount(store, Buffer.alloc(1)));
+  },
   'an estimated count': (path: string) =>
     inLevel(join(path, 'metadata'), (store) => estimateCount(store, Buffer.alloc(0))),
 };

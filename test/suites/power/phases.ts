@@ -130,5 +130,5 @@ async function fillDisk(machine: PoweredMachine): Promise<void> {
 }
 
 function isMigrating({ dataDirectory }: PoweredMachine): boolean {
-  return existsSync(`${backendDirectory(dataDirectory)}.migration-lock`);
+  return existsSync(`${backendDirectory(dataDirectory)}/rewriting`);
 }

@@ -6,6 +6,7 @@ import { BUCKET_PREFIXES } from '../buckets.js';
 import type { Database, DatabaseDisk, DatabaseOptions, Table } from '../database.js';
 import { BackendCorruptError, BackendError } from '../errors.js';
 import type { StoreBatch, StoreRange } from '../key-value-store.js';
+import { LINKED } from './linked-logs.js';
 import { listLogs, repairLogs } from './logs.js';
 import { type Manifest, ManifestReader } from './manifest.js';
 import { repairManifest } from './manifest-repair.js';
@@ -13,9 +14,6 @@ import { writesOfLog } from './remains.js';
 import { checkTables } from './table-check.js';
 import { NewestRecords, type RecordVisitor } from './table-scan.js';
 import { walkTables } from './table-walk.js';
-
-/** See linked-logs.ts. */
-const LINKED_LOGS = 'held-logs';
 
 /** Remembers which files were truncated, removed or renamed, and discards all other changes. */
 export class DryRunDisk implements DatabaseDisk {
@@ -93,6 +91,8 @@ export class DryRunDisk implements DatabaseDisk {
 
   async link(): Promise<void> {}
 
+  async moveDatabase(): Promise<void> {}
+
   async syncDirectory(): Promise<void> {}
 }
 
@@ -116,8 +116,8 @@ class DryRunDatabase implements Database {
   readonly #disk: DryRunDisk;
   readonly #manifest: ManifestReader;
   /**
-   * By latin1 key: the records of the logs, which replace those of the tables, and all records outside the key
-   * bucket. A start has as much in memory. No value stands for a deletion.
+   * By latin1 key: the records of the logs, which replace those of the tables, and all from the bucket `meta`
+   * on, which a start reads one by one. No value stands for a deletion.
    */
   readonly #records = new Map<string, Buffer | undefined>();
   readonly getMany = unsupported;
@@ -141,7 +141,7 @@ class DryRunDatabase implements Database {
     if (files === undefined) return database;
     await refuseLikeLevelDb(manifest, files);
     await database.#loadTables(files);
-    const linked = join(path, LINKED_LOGS);
+    const linked = join(path, LINKED);
     const logs = (await listLogs(disk, path)).filter(({ number }) => number >= files.logNumber);
     for (const log of [
       ...logs.map(({ name }) => join(path, name)),
@@ -157,9 +157,7 @@ class DryRunDatabase implements Database {
 
   async #loadTables({ levels }: Manifest): Promise<void> {
     const last = levels.flat().reduce((most, { lastKey }) => Math.max(most, lastKey[0] ?? 0), 0);
-    const { key: keyPrefix } = BUCKET_PREFIXES;
-    for (let prefix = 0; prefix <= last; prefix++) {
-      if (prefix === keyPrefix) continue;
+    for (let prefix: number = BUCKET_PREFIXES.meta; prefix <= last; prefix++) {
       const range = { gte: Buffer.from([prefix]), lt: Buffer.from([prefix + 1]) };
       await this.#visitTables(range, (key, source, start, end) => {
         const name = String.fromCharCode(prefix) + key.toString('latin1');
@@ -175,7 +173,7 @@ class DryRunDatabase implements Database {
   }
 
   getSync(key: Buffer): Buffer | undefined {
-    if (key[0] === BUCKET_PREFIXES.key) unsupported();
+    if ((key[0] as number) < BUCKET_PREFIXES.meta) unsupported();
     return this.#records.get(key.toString('latin1'));
   }
 

@@ -20,7 +20,7 @@ export { LinkedLogs } from './linked-logs.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
-export { manifestFiles, replaceManifest } from './manifest-writer.js';
+export { adoptTables, manifestFiles, replaceManifest } from './manifest-writer.js';
 export {
   type CheckProgress,
   checkBeforeOpening,

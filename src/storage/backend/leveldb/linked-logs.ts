@@ -20,7 +20,7 @@ import { logRecords } from './log-records.js';
 import { type LogFile, listLogs, syncLogs } from './logs.js';
 import type { TableSource } from './manifest.js';
 
-const LINKED = 'held-logs';
+export const LINKED = 'held-logs';
 /** The directory while it is filled, and while it is removed. */
 const INCOMPLETE = 'held-logs.part';
 /** LevelDB starts a new `LOG` each time it is opened. */

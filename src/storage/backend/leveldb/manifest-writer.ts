@@ -1,7 +1,8 @@
 /** Gives a database a manifest of our own. */
 import { join } from 'node:path';
 import { writeBlocks, writeSmallFile } from '../../write-blocks.js';
-import { encodeManifest, type Manifest, type ManifestReader } from './manifest.js';
+import { encodeManifest, type Manifest, ManifestReader, type TableFile } from './manifest.js';
+import { tableName } from './table-cursor.js';
 
 const digits = (number: number): string => String(number).padStart(6, '0');
 
@@ -37,4 +38,23 @@ export async function replaceManifest(manifest: ManifestReader, files: Manifest)
   await disk.syncDirectory(path);
   await writeSmallFile(disk, join(path, 'CURRENT'), `${name}\n`);
   await disk.remove(old);
+}
+
+/**
+ * Moves the tables of the closed database at `source` into this one, which does not list them yet. The returned function
+ * makes them its only content. The logs of `source` must be empty.
+ */
+export async function adoptTables(
+  manifest: ManifestReader,
+  source: string,
+): Promise<() => Promise<void>> {
+  const { disk, path } = manifest;
+  const files = (await new ManifestReader(disk, source).read()) as Manifest;
+  const logNumber = await unusedNumber(manifest);
+  const moved = (table: TableFile): TableFile => ({ ...table, number: logNumber + table.number });
+  for (const table of files.levels.flat())
+    await disk.rename(join(source, tableName(table)), join(path, tableName(moved(table))));
+  await writeSmallFile(disk, join(path, `${digits(logNumber)}.log`), '');
+  const levels = files.levels.map((tables) => tables.map(moved));
+  return () => replaceManifest(manifest, { ...files, logNumber, levels });
 }

@@ -13,8 +13,10 @@
 import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../../base/layout.js';
 import type { Disk } from '../../disk.js';
+import { LEAVES_FREE_BYTES } from '../../space-budget.js';
 import { localKey } from '../buckets.js';
 import { BackendError } from '../errors.js';
+import { LINKED } from '../leveldb/linked-logs.js';
 
 export const FIRST_FORMAT_WITH_CHECKSUMS = 2;
 /** From this format on, the metadata has a database of its own. */
@@ -24,6 +26,8 @@ export const FIRST_SPLIT_FORMAT = 3;
  * is the key from which on revisions are still bare; it is empty when none is.
  */
 export const BARE_FROM_KEY = localKey('bare-from');
+/** What a start writes before it looks at the free space. */
+const START_BYTES = 256 << 10;
 /** The tag of protobuf's first field. It differs in every bit from the marker of a checksum. */
 const BARE_MARKER = 0x0a;
 
@@ -40,13 +44,27 @@ export class OldStoreError extends BackendError {
   }
 }
 
+/** The disk is too full to migrate the store. */
+export class BackendSpaceError extends BackendError {
+  override readonly name = 'BackendSpaceError';
+
+  constructor(path: string, writtenBytes: number, cause?: unknown) {
+    const neededBytes = writtenBytes + LEAVES_FREE_BYTES.rescue + START_BYTES;
+    super(
+      `backend: not enough free disk space to migrate ${path}: that needs ${neededBytes} bytes (${Math.ceil(neededBytes / 2 ** 20)} MiB). No record has changed: free that much, or enlarge the volume`,
+      { cause },
+    );
+  }
+}
+
 /**
  * Call it before LevelDB opens the directory. Early 0.1.0 has left versions of one key in two tables of a level. If
  * LevelDB merges only the first of them, the older version is back.
  * @throws OldStoreError
  */
 export async function assertNotOneDatabase(disk: Disk, path: string): Promise<void> {
-  if (await disk.exists(join(path, METADATA_DIRECTORY))) return;
+  // Linked logs must be taken over first, or the next start would write them into the copy.
+  for (const name of [METADATA_DIRECTORY, LINKED]) if (await disk.exists(join(path, name))) return;
   // A new store gets its metadata before its first record.
   for (const name of await disk.readDirectory(path)) {
     if (/\.(ldb|log)$/.test(name) && (await disk.fileSizeBytes(join(path, name))) > 0)
