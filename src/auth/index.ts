@@ -19,7 +19,6 @@ export { AuthState } from './auth-state.js';
 export { Callers, tokenOf } from './callers.js';
 export { ROOT } from './decisions.js';
 export type { KeyRanges } from './key-ranges.js';
-export { LoginThrottle } from './login-throttle.js';
 export { PasswordChecks } from './password-checks.js';
 export { PasswordWork } from './password-work.js';
 export { BCRYPT_COST } from './passwords.js';

@@ -9,10 +9,9 @@
  * ```
  */
 export { acceptTimeline } from './accept.js';
-export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
+export { Backup, MARK_INTERVAL_MS } from './backup.js';
 export { isSingleObject } from './bucket-object.js';
 export {
-  type Chain,
   chainsOf,
   farthest,
   filesOf,
@@ -54,7 +53,6 @@ export {
   isSameLineage,
   isUnrelated,
   unrelatedText,
-  writeLineage,
 } from './lineage.js';
 export {
   lineageAt,
@@ -79,5 +77,5 @@ export {
   unpacked,
 } from './storage/source-file.js';
 export type { BackupStorage } from './storage/storage.js';
-export { type Findings, findDamage } from './verify.js';
+export { findDamage } from './verify.js';
 export { acceptLine, writeMark, writersOf } from './writer-marks.js';

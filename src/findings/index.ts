@@ -1,8 +1,6 @@
 export {
   anyOf,
   CATALOG,
-  type Finding,
-  type FindingName,
   type Found,
   isNotice,
   listOf,

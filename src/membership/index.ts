@@ -1,5 +1,5 @@
 export { changedId, type MembershipChange } from './change.js';
-export { Cluster, type ClusterSettings, quorumOf, SIZE_KEY, TIMELINE_KEY } from './cluster.js';
+export { Cluster, quorumOf, SIZE_KEY, TIMELINE_KEY } from './cluster.js';
 export { clusterId, formatId, memberId, newLineage } from './ids.js';
 export {
   type DecodedMember,

@@ -7,7 +7,6 @@ export {
   type ListedCluster,
   type ListedMember,
   type MemberHash,
-  type MemberRequest,
   parseMembers,
 } from './cluster-queries.js';
 export { NodePeerConnector, type PeerTls } from './connector.js';
@@ -21,21 +20,8 @@ export {
   type StorePosition,
   type WitnessReport,
 } from './member-facts.js';
-export { decodeMessage } from './message-decoder.js';
-export { encodeMessage } from './message-encoder.js';
-export {
-  HttpPeerNetwork,
-  type PeerNetwork,
-  type PeerRequests,
-  type RaftTransport,
-} from './network.js';
-export type {
-  Call,
-  OutgoingSnapshot,
-  PeerHandlers,
-  PeerTransportDependencies,
-  PeerTransportOptions,
-} from './options.js';
+export { HttpPeerNetwork, type PeerNetwork, type RaftTransport } from './network.js';
+export type { Call } from './options.js';
 export type { PeerUrl } from './peer-url.js';
 export type { ClockOffset } from './prober.js';
 export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';

@@ -14,13 +14,7 @@ export {
 } from './kv/range.js';
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';
-export type {
-  InitialMember,
-  ServerDependencies,
-  ServerOptions,
-  StartActivity,
-  WitnessPlace,
-} from './options.js';
+export type { ServerDependencies, ServerOptions, StartActivity, WitnessPlace } from './options.js';
 export { CONFIG_OPTIONS } from './options.js';
 export type { ClientCall, ProposalCallback } from './replication/proposals.js';
 export { KvorumServer } from './server.js';

@@ -26,7 +26,7 @@ export {
   supplyOf,
   type UnaryMethod,
 } from './handler.js';
-export { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './http2/limits.js';
+export { DEFAULT_HTTP2_LIMITS } from './http2/limits.js';
 export { MemoryBudget, MemoryShare } from './http2/memory-budget.js';
 export { createHttp2Transport, type Http2TransportOptions } from './http2/transport.js';
 export {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { compareSync } from 'bcryptjs';
-import { LoginThrottle, PasswordWork } from '../../src/auth/index.js';
+import { PasswordWork } from '../../src/auth/index.js';
+import { LoginThrottle } from '../../src/auth/login-throttle.js';
 import { MAX_WAITING } from '../../src/auth/password-work.js';
 import { systemClock } from '../../src/base/clock.js';
 import { isEtcdError } from '../../src/base/errors.js';

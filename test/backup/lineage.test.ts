@@ -8,9 +8,8 @@ import {
   type Provenance,
   planRestore,
   readCatalog,
-  writeLineage,
 } from '../../src/backup/index.js';
-import { type Lineage, parseLineageName } from '../../src/backup/lineage.js';
+import { type Lineage, parseLineageName, writeLineage } from '../../src/backup/lineage.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS, saveBase } from './saved-hours.js';

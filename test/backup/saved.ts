@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Chain, chainsOf, openStorage, readCatalog } from '../../src/backup/index.js';
+import type { Chain } from '../../src/backup/catalog.js';
+import { chainsOf, openStorage, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';

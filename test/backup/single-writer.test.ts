@@ -8,9 +8,9 @@ import {
   type Provenance,
   planRestore,
   readCatalog,
-  writeLineage,
   writeMark,
 } from '../../src/backup/index.js';
+import { writeLineage } from '../../src/backup/lineage.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { findingsOf } from '../findings/backup-findings.js';

@@ -11,7 +11,8 @@ import {
 import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openStorage, writeLineage } from '../../src/backup/index.js';
+import { openStorage } from '../../src/backup/index.js';
+import { writeLineage } from '../../src/backup/lineage.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { openParts } from '../../src/cli/etcdutl/backup-parts.js';

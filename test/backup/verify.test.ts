@@ -1,11 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import {
-  type BackupStorage,
-  type Findings,
-  findDamage,
-  readCatalog,
-} from '../../src/backup/index.js';
+import { type BackupStorage, findDamage, readCatalog } from '../../src/backup/index.js';
+import type { Findings } from '../../src/backup/verify.js';
 import { systemClock } from '../../src/base/clock.js';
 import { saveBase, saveSegment } from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';

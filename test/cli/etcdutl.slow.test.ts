@@ -12,12 +12,9 @@ import { runEtcdutl } from '../../src/cli/etcdutl.js';
 import { defragmentOffline } from '../../src/recovery/restore/index.js';
 import { BackendLockedError } from '../../src/storage/backend/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
-import {
-  listSegments,
-  RECORD_ENTRY,
-  RECORD_SNAPSHOT,
-  readRecords,
-} from '../../src/storage/wal/index.js';
+import { listSegments } from '../../src/storage/wal/index.js';
+import { RECORD_ENTRY, RECORD_SNAPSHOT } from '../../src/storage/wal/record-encoder.js';
+import { readRecords } from '../../src/storage/wal/record-reader.js';
 import {
   type EtcdRelease,
   requireDebianRelease,

@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { PREFIX_RULES } from '../../src/base/quota-rule.js';
 import { loadConfig } from '../../src/config/index.js';
-import { CATALOG, type FindingName, Findings } from '../../src/findings/index.js';
+import type { FindingName } from '../../src/findings/catalog.js';
+import { CATALOG, Findings } from '../../src/findings/index.js';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,

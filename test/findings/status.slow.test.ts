@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Finding } from '../../src/findings/index.js';
+import type { Finding } from '../../src/findings/catalog.js';
 import { answerWhileStarting } from '../../src/http/starting.js';
 import {
   AlarmRequest_AlarmAction as Action,

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { answerOnFullDisk, type ClosedData } from '../../src/http/index.js';
+import { answerOnFullDisk } from '../../src/http/index.js';
+import type { ClosedData } from '../../src/http/starting.js';
 
 async function findings(context: TestContext, known?: ClosedData): Promise<unknown[]> {
   const server = createServer((request, response) => answerOnFullDisk(request, response, known));

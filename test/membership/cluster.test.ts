@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { LogFields, Logger } from '../../src/base/logger.js';
-import {
-  Cluster,
-  type ClusterSettings,
-  type Member,
-  type MembershipChange,
-} from '../../src/membership/index.js';
+import type { ClusterSettings } from '../../src/membership/cluster.js';
+import { Cluster, type Member, type MembershipChange } from '../../src/membership/index.js';
 
 const member = (id: bigint, fields: Partial<Member> = {}): Member => ({
   id,

@@ -1,4 +1,5 @@
-import { Cluster, type ClusterSettings, type Member } from '../../src/membership/index.js';
+import type { ClusterSettings } from '../../src/membership/cluster.js';
+import { Cluster, type Member } from '../../src/membership/index.js';
 
 /** A cluster with these members that is persisted nowhere. */
 export function unsavedCluster(

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
-import { encodeMessage } from '../../src/peer/index.js';
+import { encodeMessage } from '../../src/peer/message-encoder.js';
 import { encodeMessageFrame } from '../../src/peer/message-stream.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import fc from '../support/fast-check.js';

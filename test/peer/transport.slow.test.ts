@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import type { OutgoingSnapshot, PeerTransportOptions } from '../../src/peer/index.js';
+import type { OutgoingSnapshot, PeerTransportOptions } from '../../src/peer/options.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { until } from '../support/wait.js';
 import { TcpProxy } from './support/tcp-proxy.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ConfChangeTransition } from '../../src/raft/confchange/types.js';
 import {
-  ConfChangeTransition,
   ConfChangeType,
   EMPTY_BYTES,
   type Message,

@@ -2,13 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
-import {
-  createMessage,
-  MemoryStorage,
-  MessageType,
-  type RaftOptions,
-  RawNode,
-} from '../../src/raft/index.js';
+import { createMessage, MemoryStorage, MessageType, RawNode } from '../../src/raft/index.js';
+import type { RaftOptions } from '../../src/raft/options.js';
 import { Cluster } from './support/cluster.js';
 import { bytes, LoneNode } from './support/lone-node.js';
 

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ConfChangeTransition } from '../../src/raft/confchange/types.js';
 import {
-  ConfChangeTransition,
   ConfChangeType,
   createMessage,
   EMPTY_BYTES,
   type Message,
-  type MessageFields,
   MessageType,
   type NodeId,
-  ProgressState,
 } from '../../src/raft/index.js';
+import type { MessageFields } from '../../src/raft/messages.js';
+import { ProgressState } from '../../src/raft/tracker/progress.js';
 import { Cluster, type ClusterOptions } from './support/cluster.js';
 import { bytes, entry, LoneNode, type LoneNodeOptions } from './support/lone-node.js';
 

@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type ConfChangeSingle, ConfChangeTransition } from '../../src/raft/confchange/types.js';
 import {
   type AnyConfChange,
   ConfChangeError,
-  type ConfChangeSingle,
-  ConfChangeTransition,
   ConfChangeType,
   EMPTY_BYTES,
   EntryType,
   encodeConfChange,
-  formatConfiguration,
   MessageType,
   type NodeId,
 } from '../../src/raft/index.js';
+import { formatConfiguration } from '../../src/raft/tracker/configuration.js';
 import { Cluster } from './support/cluster.js';
 import { parseChanges } from './support/describe.js';
 import { bytes, LoneNode } from './support/lone-node.js';

@@ -1,24 +1,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changeMembership, type Membership } from '../../src/raft/confchange/changer.js';
+import { decodeConfChangeV2 } from '../../src/raft/confchange/codec.js';
 import { restoreMembership } from '../../src/raft/confchange/restore.js';
+import { ConfChangeTransition } from '../../src/raft/confchange/types.js';
 import {
   type AnyConfChange,
   ConfChangeDecodeError,
   ConfChangeError,
-  ConfChangeTransition,
   ConfChangeType,
   decodeConfChange,
-  decodeConfChangeV2,
   EMPTY_BYTES,
   EMPTY_CONF_STATE,
   encodeConfChange,
-  formatConfiguration,
-  isJoint,
 } from '../../src/raft/index.js';
 import { jointVoteResult } from '../../src/raft/quorum/joint.js';
 import { majorityIndex, VoteResult } from '../../src/raft/quorum/majority.js';
-import { EMPTY_CONFIGURATION, toConfState } from '../../src/raft/tracker/configuration.js';
+import {
+  EMPTY_CONFIGURATION,
+  formatConfiguration,
+  isJoint,
+  toConfState,
+} from '../../src/raft/tracker/configuration.js';
 import { Inflights } from '../../src/raft/tracker/inflights.js';
 import fc from '../support/fast-check.js';
 import { bytes } from './support/lone-node.js';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MessageType, NO_LIMIT, ProgressState, RaftInvariantError } from '../../src/raft/index.js';
+import { MessageType, NO_LIMIT, RaftInvariantError } from '../../src/raft/index.js';
+import { ProgressState } from '../../src/raft/tracker/progress.js';
 import { Cluster, FIRST_INDEX } from './support/cluster.js';
 import { bytes, entry, LoneNode } from './support/lone-node.js';
 

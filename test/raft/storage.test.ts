@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
+import { entrySizeBytes } from '../../src/raft/entry-size.js';
 import {
   CompactedError,
   type Entry,
-  entrySizeBytes,
   MemoryStorage,
   NO_LIMIT,
   RaftInvariantError,

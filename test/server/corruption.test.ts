@@ -3,10 +3,10 @@ import { describe, it } from 'node:test';
 import { type Logger, silentLogger } from '../../src/base/logger.js';
 import type { KeyValueHash } from '../../src/mvcc/index.js';
 import { type MemberHash, PeerRequestError } from '../../src/peer/index.js';
+import { DataInconsistencyError } from '../../src/server/services/corruption/corruption-checker.js';
 import {
   CorruptionChecker,
   CorruptionMonitor,
-  DataInconsistencyError,
   PeerHashes,
 } from '../../src/server/services/corruption/index.js';
 import { ManualClock } from '../support/manual-clock.js';

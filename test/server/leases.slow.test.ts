@@ -8,12 +8,8 @@ import { EtcdError, errorText } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { createPeerHandler } from '../../src/http/index.js';
 import { Caller, Lessor } from '../../src/lease/index.js';
-import {
-  ClusterQueries,
-  HttpPeerNetwork,
-  type MemberRequest,
-  NodePeerConnector,
-} from '../../src/peer/index.js';
+import type { MemberRequest } from '../../src/peer/cluster-queries.js';
+import { ClusterQueries, HttpPeerNetwork, NodePeerConnector } from '../../src/peer/index.js';
 import {
   LeaseCheckpointRequest,
   LeaseGrantRequest,

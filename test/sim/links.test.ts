@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import type { PeerHandlers } from '../../src/peer/index.js';
+import type { PeerHandlers } from '../../src/peer/options.js';
 import { parsePeerUrl } from '../../src/peer/peer-url.js';
 import { createMessage, EntryType, MessageType } from '../../src/raft/index.js';
 import { Dice } from '../support/dice.js';

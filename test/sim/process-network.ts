@@ -4,11 +4,10 @@ import {
   type Answer,
   type PeerNetwork,
   PeerRequestError,
-  type PeerRequests,
-  type PeerTransportDependencies,
-  type PeerTransportOptions,
   type RaftTransport,
 } from '../../src/peer/index.js';
+import type { PeerRequests } from '../../src/peer/network.js';
+import type { PeerTransportDependencies, PeerTransportOptions } from '../../src/peer/options.js';
 import { askHandler, type HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
 import { RETRANSMIT_MS } from './links.js';

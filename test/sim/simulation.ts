@@ -3,7 +3,7 @@ import type { Logger } from '../../src/base/logger.js';
 import { listOf } from '../../src/findings/catalog.js';
 import { judgeQuorum } from '../../src/findings/quorum.js';
 import { DataDirectoryError } from '../../src/server/errors.js';
-import type { InitialMember } from '../../src/server/index.js';
+import type { InitialMember } from '../../src/server/options.js';
 import type { GuardedServer } from '../../src/start/index.js';
 import { Dice } from '../support/dice.js';
 import { Clients } from './clients.js';

@@ -1,16 +1,14 @@
 import type { RequestListener } from 'node:http';
 import { introduction } from '../../src/peer/headers.js';
+import { PeerRequestError, type PeerStatistics, type RaftTransport } from '../../src/peer/index.js';
+import { decodeMessage } from '../../src/peer/message-decoder.js';
+import { encodeMessage } from '../../src/peer/message-encoder.js';
 import {
-  decodeMessage,
-  encodeMessage,
   type OutgoingSnapshot,
   type PeerHandlers,
-  PeerRequestError,
-  type PeerStatistics,
   type PeerTransportOptions,
-  type RaftTransport,
-} from '../../src/peer/index.js';
-import { toSettings } from '../../src/peer/options.js';
+  toSettings,
+} from '../../src/peer/options.js';
 import { type Message, MessageType, type NodeId } from '../../src/raft/index.js';
 import { askHandler } from './http-exchange.js';
 import type { Life } from './life.js';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import type { Answer, PeerRequests } from '../../src/peer/index.js';
+import type { Answer } from '../../src/peer/index.js';
 import { PeerRequestError } from '../../src/peer/index.js';
+import type { PeerRequests } from '../../src/peer/network.js';
 import { initialClusterOf } from '../../src/server/state/initial-cluster.js';
 import { BootstrapGate } from '../../src/start/bootstrap-gate.js';
 import { ManualClock } from '../support/manual-clock.js';

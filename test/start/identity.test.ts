@@ -112,8 +112,8 @@ const TABLE: readonly [string, Partial<Position>, Partial<Standing>, ReturnType<
   ['the cluster that we are restored from, which had no id then', JUST_RESTORED, { timeline: UPGRADED }, 'other'],
   ['a restore of another snapshot', JUST_RESTORED, says({ restoredRevision: 78, ...NEVER_SAW_US }), 'other'],
   ['an empty cluster beside our restore', JUST_RESTORED, { timeline: SECOND, ...says(NEVER_SAW_US) }, 'other'],
-  ['an earlier version', {}, {}, 'same'],
-  ['an earlier version that has never served here, and has more', { hasOtherServed: false }, {}, 'other'],
+  ['no id', {}, {}, 'same'],
+  ['no id that has never served here, and has more', { hasOtherServed: false }, {}, 'other'],
   ['… but leads', { hasOtherServed: false }, LEADS, 'same'],
 ];
 

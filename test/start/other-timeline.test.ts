@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { PeerHandlers, PeerNetwork } from '../../src/peer/index.js';
+import type { PeerNetwork } from '../../src/peer/index.js';
+import type { PeerHandlers } from '../../src/peer/options.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { GuardedServer } from '../../src/start/index.js';
 import { memberDependencies, memberOptions } from '../server/snapshots/support.js';

@@ -1,6 +1,5 @@
 /** A member knows the order of its writes, but not the time of each. So a time may fit several revisions. */
 import type { RevisionsRequest } from '../../proto/generated/kvorumpb.js';
-import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
 import { changesText, type RevisionChanges } from '../etcdctl/output/revision-text.js';
 import type { Selection } from './selection.js';
 import type { State } from './state.js';
@@ -41,23 +40,17 @@ export async function checkDecided(
   const bounds = { afterRevision: state.revision, beforeRevision: lastRevision + 1 };
   const found: RevisionChanges[] = [];
   let [repeats, hasMore] = [false, false];
-  try {
-    for (const range of await selection.rangesIn(state)) {
-      const { revisions, more, repeatsKey } = await find({
-        ...range,
-        ...bounds,
-        limit: MAX_SHOWN_REVISIONS,
-      });
-      found.push(...revisions);
-      repeats ||= repeatsKey === true;
-      hasMore ||= more;
-    }
-    if (found.length === 0) return '';
-  } catch (error) {
-    // A server without this method does not say which keys have changed.
-    if (!isUnknownMethod(error)) throw error;
-    hasMore = true;
+  for (const range of await selection.rangesIn(state)) {
+    const { revisions, more, repeatsKey } = await find({
+      ...range,
+      ...bounds,
+      limit: MAX_SHOWN_REVISIONS,
+    });
+    found.push(...revisions);
+    repeats ||= repeatsKey === true;
+    hasMore ||= more;
   }
+  if (found.length === 0) return '';
   const newest = found.sort((a, b) => b.revision - a.revision).slice(0, MAX_SHOWN_REVISIONS);
   const lines = [
     ...newest.map((one) => `--rev=${one.revision}  after ${changesText(one)}`),

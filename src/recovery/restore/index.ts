@@ -7,7 +7,6 @@
  * ```
  */
 
-export { RestoreError } from '../../server/errors.js';
 export { defragmentOffline } from './defragment.js';
 export { hashKvOfFile } from './file-hash.js';
 export { restoreSnapshot } from './restore-snapshot.js';

@@ -2,7 +2,7 @@
 
 export { ClusterSize } from './cluster-size.js';
 export { ConfChangeApplier, type ConfChangeOutcome } from './conf-change-applier.js';
-export { type MembershipChangeOptions, MembershipChanges } from './membership-changes.js';
+export { MembershipChanges } from './membership-changes.js';
 export { Mover } from './mover.js';
 export { PromotionAccess } from './promotion-access.js';
 export { PromotionForwarder, promotionRefusal } from './promotion-forwarding.js';

@@ -10,11 +10,10 @@
 
 export { SnapshotArrivals } from './arrivals.js';
 export { DatabaseSnapshot } from './database-snapshot.js';
-export { SnapshotRefusedError } from './errors.js';
 export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
-export { IncomingSnapshots, type IncomingStep } from './incoming-snapshots.js';
-export { type InstallStep, SnapshotInstaller } from './install.js';
+export { IncomingSnapshots } from './incoming-snapshots.js';
+export { SnapshotInstaller } from './install.js';
 export { LogRetention } from './log-retention.js';
 export { OutgoingSnapshots } from './outgoing-snapshots.js';
 export { PeerFormats } from './peer-formats.js';

@@ -4,11 +4,9 @@ import { METADATA_DIRECTORY } from '../../base/layout.js';
 import { silentLogger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { Backend } from './backend.js';
-import { FORMAT_KEY } from './buckets.js';
 import { DryRunDisk } from './leveldb/dry-run.js';
-import { type CheckProgress, checkDirectory, visitTables } from './leveldb/index.js';
-import { decodeNumber } from './numbers.js';
-import { FIRST_SPLIT_FORMAT, OldStoreError } from './old-store/layout.js';
+import { type CheckProgress, checkDirectory } from './leveldb/index.js';
+import { OldStoreError } from './old-store/layout.js';
 import { readOldStore } from './old-store/read.js';
 import type { SnapshotPosition } from './scan.js';
 
@@ -18,13 +16,10 @@ import type { SnapshotPosition } from './scan.js';
  */
 export async function* checkStore(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
   const metadataPath = join(path, METADATA_DIRECTORY);
-  let format = 0;
   yield* checkDirectory(disk, path);
-  const bounds = { from: FORMAT_KEY, below: Buffer.concat([FORMAT_KEY, Buffer.alloc(1)]) };
-  await visitTables(disk, path, bounds, (_key, source, start) => {
-    format = decodeNumber(source.subarray(start, start + 8));
-  });
-  if (format >= FIRST_SPLIT_FORMAT) for await (const _ of checkDirectory(disk, metadataPath));
+  // Whether the metadata may be missing shows when the store is opened.
+  if (await disk.exists(join(metadataPath, 'CURRENT')))
+    for await (const _ of checkDirectory(disk, metadataPath));
 }
 
 /**

@@ -10,7 +10,6 @@
  * await backend.sync();                                 // before the WAL is truncated
  * ```
  */
-export type { BackendOptions } from './backend.js';
 export { Backend } from './backend.js';
 export type { BucketName } from './buckets.js';
 export { BUCKET_NAMES, Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from './buckets.js';
@@ -19,7 +18,6 @@ export { assertNoDamageNoted } from './damage-note.js';
 export {
   BackendClosedError,
   BackendCorruptError,
-  BackendFailedError,
   BackendFormatError,
   BackendLockedError,
   BackendReplacedError,

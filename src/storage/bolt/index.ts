@@ -14,5 +14,5 @@
 export type { BoltBucket } from './bolt-file.js';
 export { BoltFile } from './bolt-file.js';
 export { BoltCorruptError, BoltWriteError } from './errors.js';
-export type { BoltLayout, BoltRecords, PairVisitor } from './write-file.js';
+export type { BoltLayout, BoltRecords } from './write-file.js';
 export { measureBoltFile, writeBoltFile } from './write-file.js';

@@ -9,9 +9,6 @@
  * const newest = await snapshotter.loadNewest(await validSnapshotEntries(disk, walDirectory));
  * ```
  */
-export { SnapFileError } from './errors.js';
-export type { RaftSnapshot } from './snap-file.js';
-export { decodeSnapFile, encodeSnapFile } from './snap-file.js';
 export { Snapshotter } from './snapshotter.js';
 export { decodeV2Members, decodeV2Nodes, type V2Node } from './v2members.js';
 export type { V2Membership } from './v2store.js';

@@ -12,42 +12,16 @@
 export type { Disk } from '../disk.js';
 export { nodeDisk } from '../disk.js';
 export { simpleConfState } from '../raft-codec.js';
-export type { AppendCallback } from './append-buffer.js';
-export {
-  WalClosedError,
-  WalCorruptError,
-  WalDirectoryError,
-  WalError,
-  WalFailedError,
-  WalQueueFullError,
-  WalSnapshotError,
-} from './errors.js';
+export { WalDirectoryError, WalError, WalFailedError } from './errors.js';
 export { RESTORED_TERM, readLogReach } from './log-reach.js';
 export { createWal, openWal, removeMarkOfRestored, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';
 export { readEntries } from './read-entries.js';
 export type { LogContent } from './read-log.js';
-export {
-  NO_SNAPSHOT,
-  newestSnapshotEntry,
-  readLog,
-  startingSnapshot,
-  validSnapshotEntries,
-} from './read-log.js';
-export {
-  RECORD_CRC,
-  RECORD_ENTRY,
-  RECORD_METADATA,
-  RECORD_SNAPSHOT,
-  RECORD_STATE,
-  RecordEncoder,
-} from './record-encoder.js';
-export { readRecords } from './record-reader.js';
-export { repairWal } from './repair.js';
+export { NO_SNAPSHOT, newestSnapshotEntry, readLog, startingSnapshot } from './read-log.js';
 export { copyRestoredWal, type RestoredWal, readRestoredWal, readWalMetadata } from './restored.js';
 export { listSegments, walExists } from './segments.js';
 export { syncMarkPath } from './sync-mark.js';
 export type { WalDependencies, WalOptions } from './wal.js';
 export { Wal } from './wal.js';
 export type { WalSnapshot } from './wal-snapshot.js';
-export { decodeWalSnapshot, encodeWalSnapshot } from './wal-snapshot.js';

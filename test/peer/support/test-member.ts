@@ -3,12 +3,8 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type Clock, systemClock } from '../../../src/base/clock.js';
 import type { LogFields, Logger } from '../../../src/base/logger.js';
-import {
-  PEER_SERVER_OPTIONS,
-  type PeerHandlers,
-  PeerTransport,
-  type PeerTransportOptions,
-} from '../../../src/peer/index.js';
+import { PEER_SERVER_OPTIONS, PeerTransport } from '../../../src/peer/index.js';
+import type { PeerHandlers, PeerTransportOptions } from '../../../src/peer/options.js';
 import { createMessage, type Message, MessageType, type NodeId } from '../../../src/raft/index.js';
 import type { Cleanup } from '../../support/cleanup.js';
 

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
 import { type Random, seededRandom } from '../../../src/base/random.js';
+import { type ConfChangeSingle, ConfChangeTransition } from '../../../src/raft/confchange/types.js';
 import {
-  type ConfChangeSingle,
-  ConfChangeTransition,
   ConfChangeType,
   type ConfState,
   EMPTY_BYTES,
   type NodeId,
   ProposalDroppedError,
-  type RaftOptions,
 } from '../../../src/raft/index.js';
+import type { RaftOptions } from '../../../src/raft/options.js';
 import { jointVoteResult } from '../../../src/raft/quorum/joint.js';
 import { VoteResult } from '../../../src/raft/quorum/majority.js';
 import { Cluster } from './cluster.js';

@@ -11,10 +11,10 @@ import {
   type NodeId,
   PeerNotFoundError,
   ProposalDroppedError,
-  type RaftOptions,
   RaftState,
   type Snapshot,
 } from '../../../src/raft/index.js';
+import type { RaftOptions } from '../../../src/raft/options.js';
 import { Member } from './member.js';
 import { SafetyChecker } from './safety.js';
 

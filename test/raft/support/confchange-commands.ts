@@ -4,9 +4,12 @@ import {
   type Membership,
   simpleChange,
 } from '../../../src/raft/confchange/changer.js';
-import { ConfChangeError, formatConfiguration } from '../../../src/raft/index.js';
+import { ConfChangeError } from '../../../src/raft/index.js';
 import { progressStatus } from '../../../src/raft/status.js';
-import { EMPTY_CONFIGURATION } from '../../../src/raft/tracker/configuration.js';
+import {
+  EMPTY_CONFIGURATION,
+  formatConfiguration,
+} from '../../../src/raft/tracker/configuration.js';
 import { argumentValues, type Block } from './datadriven.js';
 import { describeProgress, parseChanges } from './describe.js';
 

@@ -1,7 +1,7 @@
+import { type ConfChangeSingle, toConfChangeV2 } from '../../../src/raft/confchange/types.js';
 import {
   APPEND_THREAD,
   APPLY_THREAD,
-  type ConfChangeSingle,
   ConfChangeType,
   type ConfState,
   confChangeOfEntry,
@@ -14,11 +14,10 @@ import {
   MessageType,
   NO_NODE,
   type NodeId,
-  type ProgressStatus,
-  type Ready,
   type Snapshot,
-  toConfChangeV2,
 } from '../../../src/raft/index.js';
+import type { Ready } from '../../../src/raft/ready.js';
+import type { ProgressStatus } from '../../../src/raft/status.js';
 
 /** Raft's objects as the scenario files write them. */
 

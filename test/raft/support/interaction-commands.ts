@@ -1,9 +1,5 @@
-import {
-  ConfChangeTransition,
-  type ConfState,
-  EMPTY_BYTES,
-  type MessageType,
-} from '../../../src/raft/index.js';
+import { ConfChangeTransition } from '../../../src/raft/confchange/types.js';
+import { type ConfState, EMPTY_BYTES, type MessageType } from '../../../src/raft/index.js';
 import { argumentValues, type Block, positionalNumbers } from './datadriven.js';
 import { messageTypeByName, parseChanges } from './describe.js';
 import {

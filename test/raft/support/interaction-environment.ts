@@ -16,10 +16,10 @@ import {
   MessageType,
   NO_LIMIT,
   type NodeId,
-  type RaftOptions,
   RawNode,
   type Snapshot,
 } from '../../../src/raft/index.js';
+import type { RaftOptions } from '../../../src/raft/options.js';
 import { describeEntries, describeMessage, describeProgress, describeReady } from './describe.js';
 import { InteractionOutput } from './interaction-output.js';
 

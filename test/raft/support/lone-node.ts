@@ -8,12 +8,12 @@ import {
   type HardState,
   MemoryStorage,
   type Message,
-  type MessageFields,
   type NodeId,
-  type RaftOptions,
   RawNode,
   type ReadState,
 } from '../../../src/raft/index.js';
+import type { MessageFields } from '../../../src/raft/messages.js';
+import type { RaftOptions } from '../../../src/raft/options.js';
 
 export interface LoneNodeOptions {
   readonly voters?: readonly NodeId[];

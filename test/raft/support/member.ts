@@ -15,12 +15,12 @@ import {
   type MemoryStorage,
   type Message,
   type NodeId,
-  type RaftOptions,
   RaftState,
   RawNode,
   type ReadState,
   type Snapshot,
 } from '../../../src/raft/index.js';
+import type { RaftOptions } from '../../../src/raft/options.js';
 import { nextDigest, type SafetyChecker } from './safety.js';
 
 const encoder = new TextEncoder();

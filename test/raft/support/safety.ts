@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import {
-  type Configuration,
   type Entry,
   type EntryId,
   type Message,
   MessageType,
   type NodeId,
-  type Storage,
 } from '../../../src/raft/index.js';
+import type { Storage } from '../../../src/raft/storage.js';
+import type { Configuration } from '../../../src/raft/tracker/configuration.js';
 
 /** An entry's identity and content in one string. */
 function contentOf({ term, type, data }: Entry): string {

@@ -4,9 +4,9 @@ import { silentLogger } from '../../../src/base/logger.js';
 import type { Cluster, Member, MembershipChange } from '../../../src/membership/index.js';
 import { AppendStreamDecoder } from '../../../src/peer/append-stream.js';
 import { MessageStreamDecoder } from '../../../src/peer/message-stream.js';
+import { ConfChangeTransition } from '../../../src/raft/confchange/types.js';
 import {
   type ConfChange,
-  ConfChangeTransition,
   type ConfState,
   decodeConfChange,
   EMPTY_BYTES,

@@ -9,11 +9,9 @@ import {
   ProposalDroppedError,
 } from '../../../src/raft/index.js';
 import { toMembershipChange } from '../../../src/server/membership/conf-changes.js';
-import {
-  type MembershipChangeOptions,
-  MembershipChanges,
-} from '../../../src/server/membership/index.js';
-import type { AppendCallback } from '../../../src/storage/wal/index.js';
+import { MembershipChanges } from '../../../src/server/membership/index.js';
+import type { MembershipChangeOptions } from '../../../src/server/membership/membership-changes.js';
+import type { AppendCallback } from '../../../src/storage/wal/append-buffer.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
 

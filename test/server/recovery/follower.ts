@@ -1,7 +1,8 @@
 import { systemClock } from '../../../src/base/clock.js';
 import { Scope } from '../../../src/base/scope.js';
-import type { PeerHandlers, PeerNetwork } from '../../../src/peer/index.js';
+import type { PeerNetwork } from '../../../src/peer/index.js';
 import { ClusterQueries } from '../../../src/peer/index.js';
+import type { PeerHandlers } from '../../../src/peer/options.js';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb.js';
 import { encodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
 import {

@@ -7,11 +7,8 @@ import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
-import {
-  IncomingSnapshots,
-  SnapshotRefusedError,
-  StagingDirectory,
-} from '../../../src/server/snapshots/index.js';
+import { SnapshotRefusedError } from '../../../src/server/snapshots/errors.js';
+import { IncomingSnapshots, StagingDirectory } from '../../../src/server/snapshots/index.js';
 import { Backend, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { BoltCorruptError } from '../../../src/storage/bolt/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';

@@ -7,7 +7,8 @@ import { StoreReloadingError, type WatchSink } from '../../../src/mvcc/index.js'
 import { User } from '../../../src/proto/generated/authpb.js';
 import { Event } from '../../../src/proto/generated/mvccpb.js';
 import type { MemberData } from '../../../src/server/member-data.js';
-import { SnapshotInstaller, SnapshotRefusedError } from '../../../src/server/snapshots/index.js';
+import { SnapshotRefusedError } from '../../../src/server/snapshots/errors.js';
+import { SnapshotInstaller } from '../../../src/server/snapshots/index.js';
 import { AlarmType } from '../../../src/server/state/alarms.js';
 import { parseConfState } from '../../../src/server/state/conf-state.js';
 import { watchRequest } from '../../mvcc/support.js';

@@ -1,7 +1,7 @@
 /** The leader changes while a follower gets a snapshot of 20 s, in virtual time. */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import type { OutgoingSnapshot } from '../../../src/peer/index.js';
+import type { OutgoingSnapshot } from '../../../src/peer/options.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/index.js';
 import type { SimMachine } from '../../sim/member.js';
 import { SimTransport } from '../../sim/transport.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import type { OutgoingSnapshot } from '../../../src/peer/index.js';
+import type { OutgoingSnapshot } from '../../../src/peer/options.js';
 import { type Message, MessageType } from '../../../src/raft/index.js';
 import {
   IncomingSnapshots,

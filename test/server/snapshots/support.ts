@@ -9,12 +9,9 @@ import { HttpPeerNetwork, NodePeerConnector } from '../../../src/peer/index.js';
 import { type ConfState, EMPTY_CONF_STATE, type Snapshot } from '../../../src/raft/index.js';
 import type { ServerOptions } from '../../../src/server/index.js';
 import type { MemberData } from '../../../src/server/member-data.js';
-import {
-  IncomingSnapshots,
-  type IncomingStep,
-  type InstallStep,
-  SnapshotInstaller,
-} from '../../../src/server/snapshots/index.js';
+import type { IncomingStep } from '../../../src/server/snapshots/incoming-snapshots.js';
+import { IncomingSnapshots, SnapshotInstaller } from '../../../src/server/snapshots/index.js';
+import type { InstallStep } from '../../../src/server/snapshots/install.js';
 import type { MemberDataDependencies } from '../../../src/start/context.js';
 import { openMemberData } from '../../../src/start/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';

@@ -1,7 +1,8 @@
 import { gunzipSync } from 'node:zlib';
+import type { BackupOptions } from '../../../src/backup/backup.js';
 import { MissingFileError } from '../../../src/backup/errors.js';
 import { parseFileName } from '../../../src/backup/file-names.js';
-import type { BackupFile, BackupOptions, BackupStorage } from '../../../src/backup/index.js';
+import type { BackupFile, BackupStorage } from '../../../src/backup/index.js';
 import type { Dice } from '../../support/dice.js';
 import type { Life } from '../life.js';
 import type { Scheduler } from '../scheduler.js';

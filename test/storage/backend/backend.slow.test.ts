@@ -6,9 +6,10 @@ import { describe, it, type TestContext } from 'node:test';
 import { Level } from 'level';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
+import type { BackendOptions } from '../../../src/storage/backend/backend.js';
 import { BUCKET_PREFIXES, FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
 import { DATA_FORMAT, FIRST_VERSION } from '../../../src/storage/backend/format.js';
-import type { BackendOptions, BucketName } from '../../../src/storage/backend/index.js';
+import type { BucketName } from '../../../src/storage/backend/index.js';
 import {
   Backend,
   BackendClosedError,

@@ -5,7 +5,8 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DurableLog } from '../../../src/server/replication/durable-log.js';
-import { Backend, BackendFailedError } from '../../../src/storage/backend/index.js';
+import { BackendFailedError } from '../../../src/storage/backend/errors.js';
+import { Backend } from '../../../src/storage/backend/index.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { applyEntry, findInconsistency, recordsOf, revisionKey, valueAt } from './entries.js';
 

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
+import { BackendFailedError } from '../../../src/storage/backend/errors.js';
 import {
   Backend,
-  BackendFailedError,
   BackendReplacedError,
   moveIntoPlace,
   type ReplaceStep,

@@ -5,8 +5,9 @@ import {
   mainOfRevisionKey,
 } from '../../../src/mvcc/revision-key.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
-import type { BoltBucket, BoltRecords, PairVisitor } from '../../../src/storage/bolt/index.js';
+import type { BoltBucket, BoltRecords } from '../../../src/storage/bolt/index.js';
 import { BoltFile, measureBoltFile, writeBoltFile } from '../../../src/storage/bolt/index.js';
+import type { PairVisitor } from '../../../src/storage/bolt/write-file.js';
 import type { DiskFile } from '../../../src/storage/disk.js';
 
 /** Bytes as a file that can only be read, and that counts what is read of it. */

@@ -7,15 +7,10 @@ import { gunzipSync } from 'node:zlib';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { simpleConfState } from '../../../src/storage/raft-codec.js';
-import type { RaftSnapshot } from '../../../src/storage/snap/index.js';
-import {
-  decodeSnapFile,
-  decodeV2Members,
-  encodeSnapFile,
-  encodeV2Store,
-  SnapFileError,
-  Snapshotter,
-} from '../../../src/storage/snap/index.js';
+import { SnapFileError } from '../../../src/storage/snap/errors.js';
+import { decodeV2Members, encodeV2Store, Snapshotter } from '../../../src/storage/snap/index.js';
+import type { RaftSnapshot } from '../../../src/storage/snap/snap-file.js';
+import { decodeSnapFile, encodeSnapFile } from '../../../src/storage/snap/snap-file.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
 import { testDataPath } from '../../support/repository.js';

@@ -8,17 +8,17 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { seededRandom } from '../../../src/base/random.js';
 import { EMPTY_HARD_STATE, type Entry, type HardState } from '../../../src/raft/types.js';
+import { WalCorruptError } from '../../../src/storage/wal/errors.js';
 import {
   createWal,
   listSegments,
   openWal,
-  RecordEncoder,
   readLog,
-  readRecords,
-  repairWal,
-  WalCorruptError,
   WalError,
 } from '../../../src/storage/wal/index.js';
+import { RecordEncoder } from '../../../src/storage/wal/record-encoder.js';
+import { readRecords } from '../../../src/storage/wal/record-reader.js';
+import { repairWal } from '../../../src/storage/wal/repair.js';
 import fc from '../../support/fast-check.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { sized } from '../../support/size.js';

@@ -16,20 +16,21 @@ import { decodeEntry, decodeHardState } from '../../../src/storage/raft-codec.js
 import type { LogContent } from '../../../src/storage/wal/index.js';
 import {
   createWal,
-  decodeWalSnapshot,
-  encodeWalSnapshot,
   listSegments,
   nodeDisk,
   openWal,
+  readLog,
+} from '../../../src/storage/wal/index.js';
+import { validSnapshotEntries } from '../../../src/storage/wal/read-log.js';
+import {
   RECORD_CRC,
   RECORD_ENTRY,
   RECORD_SNAPSHOT,
   RECORD_STATE,
   RecordEncoder,
-  readLog,
-  readRecords,
-  validSnapshotEntries,
-} from '../../../src/storage/wal/index.js';
+} from '../../../src/storage/wal/record-encoder.js';
+import { readRecords } from '../../../src/storage/wal/record-reader.js';
+import { decodeWalSnapshot, encodeWalSnapshot } from '../../../src/storage/wal/wal-snapshot.js';
 import {
   makeTemporaryDirectory,
   removeDirectory,

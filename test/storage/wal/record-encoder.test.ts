@@ -8,12 +8,11 @@ import { ProtoReader, WireError } from '../../../src/proto/wire.js';
 import type { Entry, HardState } from '../../../src/raft/types.js';
 import { decodeEntry, decodeHardState } from '../../../src/storage/raft-codec.js';
 import {
-  decodeWalSnapshot,
-  encodeWalSnapshot,
   RECORD_ENTRY,
   RECORD_STATE,
   RecordEncoder,
-} from '../../../src/storage/wal/index.js';
+} from '../../../src/storage/wal/record-encoder.js';
+import { decodeWalSnapshot, encodeWalSnapshot } from '../../../src/storage/wal/wal-snapshot.js';
 import fc from '../../support/fast-check.js';
 
 const numbers = fc.oneof(

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { silentLogger } from '../../../src/base/logger.js';
 import { promised } from '../../../src/storage/disk.js';
+import { WalCorruptError } from '../../../src/storage/wal/errors.js';
 import {
   createWal,
   listSegments,
@@ -13,7 +14,6 @@ import {
   removeWal,
   simpleConfState,
   syncMarkPath,
-  WalCorruptError,
 } from '../../../src/storage/wal/index.js';
 import { readSyncMark } from '../../../src/storage/wal/sync-mark.js';
 import { ManualClock } from '../../support/manual-clock.js';

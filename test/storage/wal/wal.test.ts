@@ -7,29 +7,33 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { ProtoReader } from '../../../src/proto/wire.js';
 import type { Entry, HardState } from '../../../src/raft/types.js';
 import { decodeEntry } from '../../../src/storage/raft-codec.js';
+import {
+  WalClosedError,
+  WalCorruptError,
+  WalQueueFullError,
+  WalSnapshotError,
+} from '../../../src/storage/wal/errors.js';
 import type { WalOptions } from '../../../src/storage/wal/index.js';
 import {
   createWal,
   listSegments,
   newestSnapshotEntry,
   openWal,
+  readLog,
+  simpleConfState,
+  startingSnapshot,
+  type Wal,
+  WalDirectoryError,
+  WalFailedError,
+} from '../../../src/storage/wal/index.js';
+import { validSnapshotEntries } from '../../../src/storage/wal/read-log.js';
+import {
   RECORD_CRC,
   RECORD_ENTRY,
   RECORD_METADATA,
   RECORD_STATE,
-  readLog,
-  readRecords,
-  simpleConfState,
-  startingSnapshot,
-  validSnapshotEntries,
-  type Wal,
-  WalClosedError,
-  WalCorruptError,
-  WalDirectoryError,
-  WalFailedError,
-  WalQueueFullError,
-  WalSnapshotError,
-} from '../../../src/storage/wal/index.js';
+} from '../../../src/storage/wal/record-encoder.js';
+import { readRecords } from '../../../src/storage/wal/record-reader.js';
 import fc from '../../support/fast-check.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryDisk } from '../support/memory-disk.js';

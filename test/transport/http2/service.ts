@@ -2,10 +2,10 @@ import { createServer, type Server } from 'node:net';
 import { GrpcCode, RpcError } from '../../../src/base/errors.js';
 import type { Logger } from '../../../src/base/logger.js';
 import { createGrpcJsTransport } from '../../../src/transport/grpc-js-transport.js';
+import type { Http2Limits } from '../../../src/transport/http2/limits.js';
 import {
   createHttp2Transport,
   type GrpcTransport,
-  type Http2Limits,
   type RpcMethod,
   type StreamCall,
   type StreamReceiver,

@@ -1,4 +1,4 @@
-export { CorruptionChecker, DataInconsistencyError } from './corruption-checker.js';
+export { CorruptionChecker } from './corruption-checker.js';
 export { CorruptionMonitor } from './corruption-monitor.js';
 export { PeerHashes } from './peer-hashes.js';
 export { Scrub } from './scrub.js';
