@@ -109,7 +109,7 @@ const databaseBounds = (small: Small): Bound[] => [
   [
     'the list of deleted revisions',
     `${share(small.openStore.DEFAULT_LIST_LIMIT_BYTES.value)}, at most ${size(openStore.DEFAULT_LIST_LIMIT_BYTES.value)}. A compaction can exceed that by what it takes from the index`,
-    `\`SpaceReclaimer\`; a start at ${space.LONG_LIST_FACTOR} times the limit`,
+    '`SpaceReclaimer`',
     'reserve; the excess is memory',
   ],
   [

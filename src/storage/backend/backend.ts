@@ -31,7 +31,7 @@ import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './ope
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
-import { KeyBucketSpace, LONG_LIST_FACTOR } from './space.js';
+import { KeyBucketSpace } from './space.js';
 import type { SplitDatabase } from './split-database.js';
 import type { RecordRun } from './write-buffer.js';
 
@@ -168,24 +168,12 @@ export class Backend {
     const database = await openDatabase(options, { disk, logger, clock });
     try {
       const backend = new Backend(options, dependencies, database);
-      await backend.#shortenLongList();
       await backend.#store.size.refresh(0);
       return backend;
     } catch (error) {
       await database.close();
       throw error;
     }
-  }
-
-  /** Beside such a list, as after a move to a small container, the index and the caches may not fit into memory. */
-  async #shortenLongList(): Promise<void> {
-    const { listBytes, listLimitBytes } = this.space;
-    if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;
-    this.#logger.info('shortening the list of compacted revisions before the start', {
-      'size-bytes': listBytes,
-    });
-    await this.space.shortenList((LONG_LIST_FACTOR * listLimitBytes) / 2);
-    await this.flush();
   }
 
   /** What the list of deleted records takes in memory beyond its limit. */

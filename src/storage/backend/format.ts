@@ -18,7 +18,7 @@ import { SplitDatabase, type SplitDependencies } from './split-database.js';
 
 /**
  * The format of a member's data that this version writes. Raise it by one if earlier versions would misread the data,
- * in this store or in a file next to it, and say here what has changed. From its first start with the new version, a
+ * in this store or in a file next to it. From its first start with the new version, a
  * member cannot go back to them: they refuse a higher number than they know. Snapshots do not contain the number,
  * because they are in etcd's format. A refusal names the first version that reads the data, so a new
  * format needs a new version (`test/package/version.test.ts`), and `old-store/` must learn to read the old one.

@@ -20,8 +20,6 @@ import type { SplitDatabase } from './split-database.js';
 const DELETED_KEYS = { gte: Buffer.from([DELETED_PREFIX]), lt: Buffer.from([DELETED_PREFIX + 1]) };
 /** The tables of the list may have this much, besides twice the list. */
 export const TOLERATED_LIST_TABLE_BYTES = knob('space.TOLERATED_LIST_TABLE_BYTES', 8 << 20, [1000]);
-/** A start shortens a list of deleted records that has this many times its limit. */
-export const LONG_LIST_FACTOR = 8;
 /** Enough for the sweep of a few million records. */
 const READER_PATIENCE_MS = 120_000;
 const READER_CHECK_MS = 100;
@@ -166,14 +164,6 @@ export class KeyBucketSpace {
         );
       }
       await sleep(clock, READER_CHECK_MS);
-    }
-  }
-
-  /** Rewrites regions, the most worthwhile first, until the list has at most this size or no region fits. */
-  async shortenList(targetBytes: number): Promise<void> {
-    for (const region of byListShare(await this.regions())) {
-      if (this.listBytes <= targetBytes) return;
-      await hadSpace(this.rewrite(region));
     }
   }
 

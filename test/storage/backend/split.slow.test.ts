@@ -215,17 +215,10 @@ async function listedStore(context: TestContext, count: number, padBytes = 0): P
   return path;
 }
 
-test('a start shortens a list of deleted keys that is far over its limit', async (context) => {
+test('a list of deleted keys that is far over its limit opens, and reports its excess', async (context) => {
   const path = await listedStore(context, 5000);
-  const sizesWith = async (listLimitBytes: number): Promise<number[]> => {
-    const backend = await Backend.open({ path, listLimitBytes }, dependencies);
-    const sizes = [backend.space.listBytes, backend.excessListBytes];
-    await backend.close();
-    return sizes;
-  };
-  assert.deepEqual(await sizesWith(20_000), [4999 * 19, 4999 * 19 - 20_000]);
-  assert.deepEqual(await sizesWith(10_000), [0, 0]);
-  assert.equal(await storedRevisions(path), 1);
+  await using backend = await Backend.open({ path, listLimitBytes: 10_000 }, dependencies);
+  assert.deepEqual([backend.space.listBytes, backend.excessListBytes], [4999 * 19, 4999 * 19 - 10_000]);
 });
 
 test('a purge beside long turns of other work keeps the writes waiting for few of them', async (context) => {
@@ -239,7 +232,7 @@ test('a purge beside long turns of other work keeps the writes waiting for few o
   const backend = await Backend.open({ path }, { ...dependencies, clock });
   context.after(() => backend.close());
   turns = 0;
-  await backend.space.shortenList(0);
+  for (const region of await backend.space.regions()) await backend.space.rewrite(region);
   assert.equal(backend.space.listBytes, 0);
   assert.equal(turns, 1);
 });
@@ -253,7 +246,7 @@ test('the metadata gives back the space of a long list that is gone', async (con
     .finally(() => metadata.close());
   const backend = await open(path);
   context.after(() => backend.close());
-  await backend.space.shortenList(0);
+  for (const region of await backend.space.regions()) await backend.space.rewrite(region);
   await backend.flush();
   assert.ok(usedBytesOf(join(path, 'metadata')) > 8 << 20);
   await backend.space.freeMetadata();
