@@ -106,12 +106,9 @@ export class PasswordWork {
 
   async #run(task: PasswordTask): Promise<PasswordAnswer> {
     if (!(await this.#slots.take())) throw new EtcdError('RequestTooManyRequests');
-    try {
-      this.#scope.signal.throwIfAborted();
-      return await this.#runInThread(task);
-    } finally {
-      this.#slots.release();
-    }
+    using _slot = this.#slots.slot;
+    this.#scope.signal.throwIfAborted();
+    return await this.#runInThread(task);
   }
 
   /** Rejects also if the system allows no further thread. */

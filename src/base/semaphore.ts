@@ -8,6 +8,8 @@ export interface SlotUser {
  * or {@link enter} and {@link leave} where a promise costs too much.
  */
 export class Semaphore {
+  /** For `using`, by whoever has taken a slot. */
+  readonly slot: Disposable = { [Symbol.dispose]: () => this.release() };
   readonly #maxWaiting: number;
   readonly #waiting = new Set<SlotUser>();
   #free: number;

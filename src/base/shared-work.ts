@@ -30,10 +30,7 @@ export class SharedWork<T> {
     const hasSlot = await this.#slots.take();
     this.#planned.delete(key);
     if (!hasSlot) throw new EtcdError('RequestTooManyRequests');
-    try {
-      return await work();
-    } finally {
-      this.#slots.release();
-    }
+    using _slot = this.#slots.slot;
+    return await work();
   }
 }

@@ -2,7 +2,7 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { backOffMs, Scope } from '../../base/scope.js';
-import { byListShare, hadSpace, type SpaceRegion } from '../../storage/backend/index.js';
+import { hadSpace, type SpaceRegion } from '../../storage/backend/index.js';
 import { allowanceOf } from '../../storage/space-budget.js';
 import type { KeySpace } from '../key-space.js';
 import type { StoreSpace } from '../types.js';
@@ -204,4 +204,11 @@ const deadShareOf = ({ deadBytes, usedBytes }: CountedRegion): number =>
 /** A small share may be an error of the count, so the tables must show that something is dead. */
 function isSurelyDead(region: CountedRegion): boolean {
   return (region.listBytes > 0 || region.hasOverlap) && deadShareOf(region) >= LEAST_DEAD_SHARE;
+}
+
+/** The regions with listed records: those first that shorten the list most for what has to be written. */
+function byListShare(regions: readonly SpaceRegion[]): SpaceRegion[] {
+  const shareOf = ({ listBytes, diskBytes }: SpaceRegion): number =>
+    listBytes / Math.max(1, diskBytes);
+  return regions.filter(({ listBytes }) => listBytes > 0).sort((a, b) => shareOf(b) - shareOf(a));
 }

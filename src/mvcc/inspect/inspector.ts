@@ -92,11 +92,8 @@ export class Inspector {
 
   async #count<T>(work: (slice: Slice) => Steps<T>, caller: ReadCaller): Promise<T> {
     if (!(await this.#counts.take())) throw new EtcdError('RequestTooManyRequests');
-    try {
-      return await this.#read((slice) => this.#atLowPriority(work(slice), slice), caller);
-    } finally {
-      this.#counts.release();
-    }
+    using _slot = this.#counts.slot;
+    return await this.#read((slice) => this.#atLowPriority(work(slice), slice), caller);
   }
 
   /** Runs the same steps, but pauses while clients that write need much of the event loop. */

@@ -39,32 +39,28 @@ export async function writeInitialWal(
   const { members } = cluster;
   const ids = members.map(({ id }) => id);
   const commit = restoredIndex(cluster);
-  const wal = await createWal(
+  await using wal = await createWal(
     { directory: walDirectory },
     { disk, clock, logger },
     encodeMetadata(cluster.memberId, cluster.clusterId),
   );
-  try {
-    const entries = bootstrapPeersOf(cluster).map(({ id, context }, position) => ({
-      type: EntryType.confChange,
-      term: BOOTSTRAP_TERM,
-      index: position + 1,
-      data: encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }),
-    }));
-    const empty = {
-      type: EntryType.normal,
-      term: BOOTSTRAP_TERM,
-      index: commit,
-      data: EMPTY_BYTES,
-    };
-    const hardState = { term: BOOTSTRAP_TERM, vote: ids[0] ?? 0n, commit };
-    await promised((done) => wal.append(hardState, [...entries, empty], done));
-    const confState = simpleConfState(ids);
-    const snapshot = { index: commit, term: BOOTSTRAP_TERM, confState };
-    const data = encodeV2Store({ members, removedIds: [], clusterVersion });
-    await snapshotter.save({ ...snapshot, data });
-    await promised((done) => wal.saveSnapshot(snapshot, done));
-  } finally {
-    await wal.close();
-  }
+  const entries = bootstrapPeersOf(cluster).map(({ id, context }, position) => ({
+    type: EntryType.confChange,
+    term: BOOTSTRAP_TERM,
+    index: position + 1,
+    data: encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }),
+  }));
+  const empty = {
+    type: EntryType.normal,
+    term: BOOTSTRAP_TERM,
+    index: commit,
+    data: EMPTY_BYTES,
+  };
+  const hardState = { term: BOOTSTRAP_TERM, vote: ids[0] ?? 0n, commit };
+  await promised((done) => wal.append(hardState, [...entries, empty], done));
+  const confState = simpleConfState(ids);
+  const snapshot = { index: commit, term: BOOTSTRAP_TERM, confState };
+  const data = encodeV2Store({ members, removedIds: [], clusterVersion });
+  await snapshotter.save({ ...snapshot, data });
+  await promised((done) => wal.saveSnapshot(snapshot, done));
 }

@@ -153,14 +153,11 @@ async function fitLog(offer: StateOffer, { snapshot }: OwnLog, start: Start): Pr
   const { index, term } = offer;
   const confState = parseConfState(offer.confState);
   const { wal, hardState } = await openWal(...walParts({ ...start, failed: () => {} }), snapshot);
-  try {
-    invariant(index > hardState.commit, 'a repair replaces no committed entry');
-    await start.snapshotter.save({ index, term, confState, data: offer.v2Store });
-    await promised((done) => wal.saveSnapshot({ index, term, confState }, done));
-    const vote = term > hardState.term ? { term, vote: NO_NODE } : hardState;
-    await promised((done) => wal.append({ ...vote, commit: index }, [], done));
-    await promised((done) => wal.sync(done));
-  } finally {
-    await wal.close();
-  }
+  await using _wal = wal;
+  invariant(index > hardState.commit, 'a repair replaces no committed entry');
+  await start.snapshotter.save({ index, term, confState, data: offer.v2Store });
+  await promised((done) => wal.saveSnapshot({ index, term, confState }, done));
+  const vote = term > hardState.term ? { term, vote: NO_NODE } : hardState;
+  await promised((done) => wal.append({ ...vote, commit: index }, [], done));
+  await promised((done) => wal.sync(done));
 }

@@ -19,11 +19,8 @@ export class BatchReads {
 
   async read<T>(start: () => Promise<T>): Promise<T> {
     if (!this.#threads.takeNow()) await this.#threads.take();
-    try {
-      return await runAfter(this.#writes, this.#reads, start);
-    } finally {
-      this.#threads.release();
-    }
+    using _slot = this.#threads.slot;
+    return await runAfter(this.#writes, this.#reads, start);
   }
 
   write(start: () => Promise<void>): Promise<void> {

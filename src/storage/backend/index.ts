@@ -29,6 +29,6 @@ export { assertNotInUse } from './level-start.js';
 export type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
-export { byListShare, hadSpace, type SpaceRegion } from './space.js';
+export { hadSpace, type SpaceRegion } from './space.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
 export type { RecordRun } from './write-buffer.js';

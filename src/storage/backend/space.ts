@@ -180,12 +180,6 @@ export class KeyBucketSpace {
   }
 }
 
-/** The regions with listed records: those first that shorten the list most for what has to be written. */
-export function byListShare<T extends SpaceRegion>(regions: readonly T[]): T[] {
-  const shareOf = ({ listBytes, diskBytes }: T): number => listBytes / Math.max(1, diskBytes);
-  return regions.filter(({ listBytes }) => listBytes > 0).sort((a, b) => shareOf(b) - shareOf(a));
-}
-
 /** Resolves to false if the work was refused for lack of free space. */
 export function hadSpace(work: Promise<unknown>): Promise<boolean> {
   return work.then(

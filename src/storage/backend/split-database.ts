@@ -397,12 +397,9 @@ export class SplitDatabase implements KeyValueStore {
 
   async #alone<T>(work: () => Promise<T>): Promise<T> {
     if (!this.#writer.takeNow()) await this.#writer.take();
-    try {
-      if (this.#failure !== undefined) throw this.#failure.cause;
-      return await work();
-    } finally {
-      this.#writer.release();
-    }
+    using _slot = this.#writer.slot;
+    if (this.#failure !== undefined) throw this.#failure.cause;
+    return await work();
   }
 
   async #orFail<T>(write: () => Promise<T>): Promise<T> {

@@ -311,6 +311,11 @@ export class Wal {
     return this.#closing;
   }
 
+  /** For one whose writes have been synced; see `DiskFile`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close().catch(() => {});
+  }
+
   async #close(): Promise<void> {
     if (this.#failure === undefined) {
       await new Promise<void>((resolve) => {
