@@ -1,4 +1,5 @@
 /** The limits of the space reclaimer, on a small volume and for tiny records. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -10,6 +11,7 @@ import { Backend } from '../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
 import { usedBytesOf, Volume } from '../storage/backend/volume.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { useLimits } from '../support/limits.js';
 import { until } from '../support/wait.js';
 import { openStore, put } from './support.js';
 
@@ -51,7 +53,8 @@ async function createSubject(
 }
 
 test('tiny dead records are purged when their list is over its limit, and no large one is rewritten', async (context) => {
-  const { backend, write, compact } = await createSubject(context, { listLimitBytes: 50_000 });
+  context.after(useLimits({ 'open-store.DEFAULT_LIST_LIMIT_BYTES': 50_000 }));
+  const { backend, write, compact } = await createSubject(context);
   const rewrite = context.mock.method(backend.space, 'rewrite');
   await write(upTo(250));
   for (let round = 0; round < 3; round++) {

@@ -27,7 +27,12 @@ import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
 import { OldStoreError } from './old-store/layout.js';
 import { migrate } from './old-store/migrate.js';
-import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './open-store.js';
+import {
+  type BackendOptions,
+  DEFAULT_LIST_LIMIT_BYTES,
+  OpenStore,
+  openDatabase,
+} from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
@@ -103,7 +108,7 @@ export class Backend {
       },
     };
     this.checkpoint = new CheckpointFile(options.path, { disk, store: this, local });
-    this.space = new KeyBucketSpace(listLimitOf(options), this, () => {
+    this.space = new KeyBucketSpace(DEFAULT_LIST_LIMIT_BYTES.value, this, () => {
       this.#assertOpen();
       return this.#store.database.inner;
     });

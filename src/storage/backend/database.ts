@@ -80,8 +80,6 @@ export interface DatabaseOptions {
   readonly memtableBytes?: number;
   /** A merge ends a table at this size (default {@link MAX_TABLE_BYTES}). */
   readonly tableBytes?: number;
-  /** It is opened again when its manifest has grown by this much (default 256 KiB). */
-  readonly manifestGrowthBytes?: number | undefined;
 }
 
 export interface DatabaseDependencies {

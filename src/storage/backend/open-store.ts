@@ -28,10 +28,6 @@ export interface BackendOptions {
    * container).
    */
   readonly maxUnflushedBytes?: number;
-  /** The list of deleted records is shortened when it has this size (default 32 MiB, less in a small container). */
-  readonly listLimitBytes?: number;
-  /** See `DatabaseOptions`. */
-  readonly manifestGrowthBytes?: number;
 }
 
 const DEFAULT_BATCH_INTERVAL_MS = 100;
@@ -46,6 +42,7 @@ const DEFAULT_MAX_UNFLUSHED_BYTES = knob(
   memoryLimitBytes(64 << 20, 1 / 16),
   [200, 1000, 4000],
 );
+/** The list of deleted records is shortened when it has this size. */
 export const DEFAULT_LIST_LIMIT_BYTES = knob(
   'open-store.DEFAULT_LIST_LIMIT_BYTES',
   memoryLimitBytes(32 << 20, 1 / 64),
@@ -60,9 +57,6 @@ const MANIFEST_CHECK_INTERVAL_MS = 1000;
  */
 export const MEMTABLE_BYTES = knob('open-store.MEMTABLE_BYTES', 4 << 20, [64 << 10]);
 export const METADATA_MEMORY_BYTES = knob('open-store.METADATA_MEMORY_BYTES', 1 << 20, [64 << 10]);
-
-export const listLimitOf = (options: BackendOptions): number =>
-  options.listLimitBytes ?? DEFAULT_LIST_LIMIT_BYTES.value;
 
 /** By default 5 s, 20,000 records or 64 MiB. */
 export function commitLimitsOf({
@@ -81,24 +75,18 @@ export async function openDatabase(
   options: BackendOptions,
   dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
 ): Promise<CheckedDatabase> {
-  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES.value, manifestGrowthBytes } = options;
+  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES.value } = options;
   const { disk } = dependencies;
   await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
   const optionsOf = (directory: string): DatabaseOptions =>
     directory === path
-      ? {
-          path,
-          cacheSizeBytes,
-          memtableBytes: MEMTABLE_BYTES.value,
-          manifestGrowthBytes,
-        }
+      ? { path, cacheSizeBytes, memtableBytes: MEMTABLE_BYTES.value }
       : {
           path: directory,
           cacheSizeBytes: METADATA_MEMORY_BYTES.value,
           memtableBytes: METADATA_MEMORY_BYTES.value,
           tableBytes: METADATA_TABLE_BYTES,
-          manifestGrowthBytes,
         };
   return await openInFormat(path, {
     ...dependencies,

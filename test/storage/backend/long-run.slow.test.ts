@@ -1,4 +1,5 @@
 /** What LevelDB adds to its manifests and its `LOG` files for as long as it is open. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,6 +19,7 @@ import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { BLOCK_BYTES, logFileOf } from '../../../src/storage/backend/leveldb/log-records.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { useLimits } from '../../support/limits.js';
 import { sized } from '../../support/size.js';
 import { turns } from '../../support/wait.js';
 import { applyEntry, findInconsistency, hurriedClock, revisionKey, valueAt } from './entries.js';
@@ -31,8 +33,9 @@ const CHILD = fileURLToPath(new URL('./reopening-child.js', import.meta.url));
 test('both LevelDBs begin their files anew, beside writes, reads and checks', async (context) => {
   const path = newPath(context);
   const lines: string[] = [];
+  context.after(useLimits({ 'level-database.DEFAULT_MANIFEST_GROWTH_BYTES': 300 }));
   const backend = await Backend.open(
-    { path, batchIntervalMs: 1, manifestGrowthBytes: 300 },
+    { path, batchIntervalMs: 1 },
     { clock: hurriedClock, logger: loggerInto(lines) },
   );
   context.after(() => backend.close());
@@ -69,8 +72,9 @@ test('both LevelDBs begin their files anew, beside writes, reads and checks', as
 /** A backend whose manifests soon reach their limit. Each `write` adds a table. */
 async function openAging(context: TestContext) {
   const path = newPath(context);
+  context.after(useLimits({ 'level-database.DEFAULT_MANIFEST_GROWTH_BYTES': 300 }));
   const backend = await Backend.open(
-    { path, batchIntervalMs: 1, manifestGrowthBytes: 300 },
+    { path, batchIntervalMs: 1 },
     { clock: hurriedClock, logger: silentLogger },
   );
   context.after(() => backend.close());

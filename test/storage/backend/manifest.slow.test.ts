@@ -1,4 +1,5 @@
 /** Following LevelDB's manifest, which only ever grows while the store is open. */
+
 import assert from 'node:assert/strict';
 import { appendFileSync, readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,13 +10,12 @@ import { Backend } from '../../../src/storage/backend/index.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/manifest.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { useLimits } from '../../support/limits.js';
 
 async function openNew(test: TestContext): Promise<{ backend: Backend; path: string }> {
   const path = join(temporaryDirectory(test), 'backend');
-  const backend = await Backend.open(
-    { path, manifestGrowthBytes: Infinity },
-    { clock: systemClock, logger: silentLogger },
-  );
+  test.after(useLimits({ 'level-database.DEFAULT_MANIFEST_GROWTH_BYTES': Infinity }));
+  const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
   test.after(() => backend.close());
   return { backend, path };
 }

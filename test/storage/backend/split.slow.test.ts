@@ -1,4 +1,5 @@
 /** The revisions and the metadata: what LevelDB merges, and what a kill leaves. */
+
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -14,6 +15,7 @@ import { prefixedRange } from '../../../src/storage/backend/scan.js';
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { useLimits } from '../../support/limits.js';
 import { until } from '../../support/wait.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 import { usedBytesOf } from './volume.js';
@@ -217,8 +219,12 @@ async function listedStore(context: TestContext, count: number, padBytes = 0): P
 
 test('a list of deleted keys that is far over its limit opens, and reports its excess', async (context) => {
   const path = await listedStore(context, 5000);
-  await using backend = await Backend.open({ path, listLimitBytes: 10_000 }, dependencies);
-  assert.deepEqual([backend.space.listBytes, backend.excessListBytes], [4999 * 19, 4999 * 19 - 10_000]);
+  context.after(useLimits({ 'open-store.DEFAULT_LIST_LIMIT_BYTES': 10_000 }));
+  await using backend = await open(path);
+  assert.deepEqual(
+    [backend.space.listBytes, backend.excessListBytes],
+    [4999 * 19, 4999 * 19 - 10_000],
+  );
 });
 
 test('a purge beside long turns of other work keeps the writes waiting for few of them', async (context) => {

@@ -31,7 +31,7 @@ export async function speaksTls(
 ): Promise<boolean> {
   const { dialTls, trustAnyone } = await import('./tls-socket.js');
   const socket = dialTls({ socket: await open(), host }, trustAnyone());
-  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  using _timer = setTimeout(() => socket.destroy(), timeoutMs);
   try {
     return await new Promise((resolve) => {
       socket.on('secureConnect', () => resolve(true));
@@ -40,7 +40,6 @@ export async function speaksTls(
       socket.on('close', () => resolve(false));
     });
   } finally {
-    clearTimeout(timer);
     socket.destroy();
   }
 }
@@ -52,14 +51,13 @@ export async function speaksPlain(
 ): Promise<boolean> {
   const client = new Http2Client(await open());
   const close = (): void => client.close(new Error('the probe is over'));
-  const timer = setTimeout(close, timeoutMs);
+  using _timer = setTimeout(close, timeoutMs);
   try {
     await client.opened;
     return true;
   } catch {
     return false;
   } finally {
-    clearTimeout(timer);
     close();
   }
 }
