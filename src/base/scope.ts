@@ -140,6 +140,10 @@ export class Scope implements Clock {
     this.#endings.clear();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #own(cancel: () => void): () => void {
     const forget = this.onClose(cancel);
     return () => {

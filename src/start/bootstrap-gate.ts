@@ -81,15 +81,12 @@ export class BootstrapGate {
    * @throws BootstrapError if the member has already served in this cluster, or was removed from it
    */
   async opened(): Promise<boolean> {
+    using _scope = this.#scope;
     const { initialMembers, name } = this.#options;
     const others = initialMembers.filter((member) => member.name !== name);
-    try {
-      // Ask each member in a loop of its own, so that a silent one delays no other.
-      await Promise.race(others.map((other) => this.#askUntilOpen(other, others)));
-      return this.#count('restored') > 0 && this.#count('admits') === 0;
-    } finally {
-      this.#scope.close();
-    }
+    // Ask each member in a loop of its own, so that a silent one delays no other.
+    await Promise.race(others.map((other) => this.#askUntilOpen(other, others)));
+    return this.#count('restored') > 0 && this.#count('admits') === 0;
   }
 
   /** Why this member's last question to another one has failed; undefined if it was answered. */

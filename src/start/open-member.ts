@@ -36,22 +36,19 @@ export async function openMemberData(
   dependencies: MemberDataDependencies,
 ): Promise<OpenedMember> {
   const start = beginStart(options, dependencies);
+  using _scope = start.scope;
   const report = planReporter(start);
-  try {
-    for (;;) {
-      show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
-      await assertNotReplaced(start);
-      const directory = await inspect(start);
-      let data: OpenedMember | undefined;
-      try {
-        data = await follow(directory, start, report);
-        if (data !== undefined) return data;
-      } finally {
-        if (data === undefined) await closeDirectory(directory);
-      }
+  for (;;) {
+    show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
+    await assertNotReplaced(start);
+    const directory = await inspect(start);
+    let data: OpenedMember | undefined;
+    try {
+      data = await follow(directory, start, report);
+      if (data !== undefined) return data;
+    } finally {
+      if (data === undefined) await closeDirectory(directory);
     }
-  } finally {
-    start.scope.close();
   }
 }
 

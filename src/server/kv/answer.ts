@@ -146,14 +146,10 @@ export class TxnAnswer {
 
   /** Throws RpcError if the records need too much memory. */
   *readInSteps(slice: Slice): Steps<TxnResult> {
-    const response = new ResponseRecords(true, this.#changes > 0);
-    try {
-      const lists = yield* this.#readAll(slice, response);
-      const streamed = yield* loadOrStream(this.#store, lists, this.oldestRevision, slice);
-      return { ...this.#result, ...streamed };
-    } finally {
-      response.release();
-    }
+    using response = new ResponseRecords(true, this.#changes > 0);
+    const lists = yield* this.#readAll(slice, response);
+    const streamed = yield* loadOrStream(this.#store, lists, this.oldestRevision, slice);
+    return { ...this.#result, ...streamed };
   }
 
   /** Identical ranges of the same state are read once and share their records. Returns the list of each read. */

@@ -73,7 +73,7 @@ export class ResponseRecords {
     throw exhausted(`trying to send message larger than max ${sizes}`);
   }
 
-  release(): void {
+  [Symbol.dispose](): void {
     if (this.#isTxn) {
       all.records -= this.#records;
       all.bytes -= this.#bytes;

@@ -122,7 +122,7 @@ test('a transaction that was applied is not reported as refused if others use al
     message: /^etcdserver: the transaction was applied, but has no response: /,
   });
   await assert.rejects(execute(reads), { code: GrpcCode.resourceExhausted });
-  others.release();
+  others[Symbol.dispose]();
   await execute([{ requestPut: { key } }, ...reads]);
   await store.close();
 });

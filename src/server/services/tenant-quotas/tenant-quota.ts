@@ -70,6 +70,7 @@ export class TenantQuota implements WatchSink {
   async #count(): Promise<void> {
     const { store, turns } = this.#dependencies;
     await turns.take();
+    using _turn = turns.slot;
     try {
       if (this.#scope.isClosed) return;
       const keys = this.#keys;
@@ -91,8 +92,6 @@ export class TenantQuota implements WatchSink {
       this.#watchFrom(revision + 1);
     } catch {
       this.#scheduleCount();
-    } finally {
-      turns.release();
     }
   }
 

@@ -2,7 +2,7 @@
 import { basename, join } from 'node:path';
 import { silentLogger } from '../../../base/logger.js';
 import { type Disk, type DiskFile, type OpenMode, readWholeFile } from '../../disk.js';
-import { BUCKET_PREFIXES } from '../buckets.js';
+import { BUCKET_PREFIXES, DELETED_PREFIX } from '../buckets.js';
 import type { Database, DatabaseDisk, DatabaseOptions, Table } from '../database.js';
 import { BackendCorruptError, BackendError } from '../errors.js';
 import type { StoreBatch, StoreRange } from '../key-value-store.js';
@@ -140,7 +140,7 @@ class DryRunDatabase implements Database {
     const files = await manifest.read();
     if (files === undefined) return database;
     await refuseLikeLevelDb(manifest, files);
-    await database.#loadTables(files);
+    await database.#loadTables();
     const linked = join(path, LINKED);
     const logs = (await listLogs(disk, path)).filter(({ number }) => number >= files.logNumber);
     for (const log of [
@@ -155,9 +155,8 @@ class DryRunDatabase implements Database {
     return database;
   }
 
-  async #loadTables({ levels }: Manifest): Promise<void> {
-    const last = levels.flat().reduce((most, { lastKey }) => Math.max(most, lastKey[0] ?? 0), 0);
-    for (let prefix: number = BUCKET_PREFIXES.meta; prefix <= last; prefix++) {
+  async #loadTables(): Promise<void> {
+    for (let prefix: number = BUCKET_PREFIXES.meta; prefix <= DELETED_PREFIX; prefix++) {
       const range = { gte: Buffer.from([prefix]), lt: Buffer.from([prefix + 1]) };
       await this.#visitTables(range, (key, source, start, end) => {
         const name = String.fromCharCode(prefix) + key.toString('latin1');
