@@ -36,5 +36,4 @@
 export { findUnusedRestores } from '../recovery/directory/neighbours.js';
 export { FullDisk } from './full-disk.js';
 export { GuardedServer } from './guarded-server.js';
-export { openMemberData } from './open-member.js';
 export { Restarts } from './restarts.js';

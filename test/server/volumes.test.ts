@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import test from 'node:test';
 import { checkRestoreTargets } from '../../src/recovery/directory/new-member.js';
-import { openMemberData } from '../../src/start/index.js';
+import { openMemberData } from '../../src/start/open-member.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { ObservedDisk } from '../storage/support/observed-disk.js';
 import { temporaryDirectory } from '../support/directories.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { InitialMember, ServerOptions } from '../../src/server/options.js';
-import { openMemberData } from '../../src/start/index.js';
+import { openMemberData } from '../../src/start/open-member.js';
 import { closeMember, memberDependencies, memberOptions } from '../server/snapshots/support.js';
 import { temporaryDirectory } from '../support/directories.js';
 

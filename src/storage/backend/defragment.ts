@@ -60,9 +60,6 @@ function groupsOf(tables: readonly Table[]): TableGroup[] {
   return groups;
 }
 
-const sizeOfAll = (tables: readonly Pick<Table, 'sizeBytes'>[]): number =>
-  tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-
 const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
 
 const reachesInto = ({ firstKey, lastKey }: TableGroup, { gte, lt }: StoreRange): boolean =>
@@ -149,8 +146,8 @@ export async function assertSpace(
   range: StoreRange,
   promisedBytes = 0,
 ): Promise<void> {
-  const groups = groupsOf(await revisions.tables());
-  const mergedBytes = sizeOfAll(groups.filter((group) => reachesInto(group, range)));
+  const groups = groupsOf(await revisions.tables()).filter((group) => reachesInto(group, range));
+  const mergedBytes = groups.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   await assertFree(revisions, mergedBytes + promisedBytes);
 }
 

@@ -60,7 +60,7 @@ export async function openLevelDatabase(
  */
 export async function assertNotInUse(path: string, disk: Disk): Promise<void> {
   if (hasDatabases(disk)) return;
-  for (const directory of [path, join(path, METADATA_DIRECTORY)]) {
+  for (const directory of [path, join(path, METADATA_DIRECTORY), join(path, SCRATCH)]) {
     if (await disk.exists(directory)) await assertUnlocked(directory, disk);
   }
 }
@@ -134,13 +134,14 @@ export async function whileLocked<T>(
  * Removes tables of interrupted merges. LevelDB does that too, but only after it has written its logs to new tables. If the
  * disk is full because of these files, it never gets that far.
  */
-export async function removeUnlisted(manifest: ManifestReader): Promise<void> {
+export async function removeUnlisted(manifest: ManifestReader, isVerified = false): Promise<void> {
   const { disk, path } = manifest;
   const files = await manifest.read();
   const listed = new Set(files?.levels.flat().map(tableName));
   const names = await disk.readDirectory(path);
   // Without one of them, the manifest is damaged, and may not list what is needed.
-  if (listed.size === 0 || ![...listed].every((name) => names.includes(name))) return;
+  if ((listed.size === 0 && !isVerified) || ![...listed].every((name) => names.includes(name)))
+    return;
   for (const name of names) {
     if (name.endsWith('.ldb') && !listed.has(name)) await disk.remove(join(path, name));
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
-import { openMemberData } from '../../../src/start/index.js';
+import { openMemberData } from '../../../src/start/open-member.js';
 import { closeMember, memberDependencies, memberOptions } from '../../server/snapshots/support.js';
 import { temporaryDirectory } from '../../support/directories.js';
 

@@ -16,7 +16,7 @@ import {
 import type { MemberData } from '../../../src/server/member-data.js';
 import type { ServerOptions } from '../../../src/server/options.js';
 import { Replica } from '../../../src/server/replica.js';
-import { openMemberData } from '../../../src/start/index.js';
+import { openMemberData } from '../../../src/start/open-member.js';
 import type { Disk } from '../../../src/storage/disk.js';
 import { until } from '../../support/wait.js';
 import { closeMember, memberDependencies, memberOptions, streamOf } from '../snapshots/support.js';

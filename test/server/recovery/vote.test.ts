@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { encodeMetadata } from '../../../src/server/replication/log-metadata.js';
-import { openMemberData } from '../../../src/start/index.js';
+import { openMemberData } from '../../../src/start/open-member.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { MemberData } from '../../../src/server/member-data.js';
-import { openMemberData } from '../../../src/start/index.js';
+import { openMemberData } from '../../../src/start/open-member.js';
 import { Backend, BackendLockedError } from '../../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import {

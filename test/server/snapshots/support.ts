@@ -13,7 +13,7 @@ import type { IncomingStep } from '../../../src/server/snapshots/incoming-snapsh
 import { IncomingSnapshots, SnapshotInstaller } from '../../../src/server/snapshots/index.js';
 import type { InstallStep } from '../../../src/server/snapshots/install.js';
 import type { MemberDataDependencies } from '../../../src/start/context.js';
-import { openMemberData } from '../../../src/start/index.js';
+import { openMemberData } from '../../../src/start/open-member.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { testDataPath } from '../../support/repository.js';
 

@@ -121,7 +121,7 @@ async function interruptions(t: TestContext, path: string, losesPower: boolean) 
     if (state === last && operation.includes(scratch) && !operation.startsWith('rename')) return;
     last = state;
     const copy = join(temporaryDirectory(t), 'backend');
-    cpSync(path, copy, { recursive: true, filter: (name) => dirname(name) !== scratch });
+    cpSync(path, copy, { recursive: true, filter: (name) => dirname(dirname(name)) !== scratch });
     if (losesPower) disk.losePower(path, copy);
     copies.push(copy);
   });
@@ -185,7 +185,11 @@ test('revisions get their checksums in place, one region at a time', async (t) =
     await putChecked(store, 'last', storedKey(500));
     await putChecked(store, 'bare-from', Buffer.alloc(1));
   });
-  await using backend = await open(path, new Volume(path, 32 << 20).disk);
+  const volume = new Volume(path, 1 << 20);
+  const refusal = await open(path, volume.disk).catch((error) => error.message);
+  volume.freeBytes = Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
+  assert.ok(volume.freeBytes < 42 << 20, refusal);
+  await using backend = await open(path, volume.disk);
   await backend.checkComplete();
   assert.equal(backend.liveBytes, 500 * 100_017);
   assert.deepEqual(backend.getSync('key', revisionKey(250, 0)), recordOf(250));
@@ -237,4 +241,35 @@ test('a store that is in use is not migrated, and nobody can open it during the 
   });
   await assertOpensWhole(path, ENTRIES, disk);
   assert.equal(answer, 'LEVEL_LOCKED\n');
+});
+
+test('without hard links, a second start leaves the copy alone, and a lost copy is not taken', async (t) => {
+  const path = await storeOf(t, OLD_STORES['format 2']);
+  const copy = join(path, 'rewriting/copy');
+  let opens = 0;
+  const disk: Disk = {
+    ...nodeDisk,
+    link: () => Promise.reject(Object.assign(new Error('no links'), { code: 'EPERM' })),
+    async exists(name) {
+      if (name === join(copy, 'DAMAGED') && ++opens === 2) {
+        await nodeDisk.removeTree(copy);
+        mkdirSync(copy);
+      }
+      return await nodeDisk.exists(name);
+    },
+  };
+  await assert.rejects(open(path, disk), /copy was removed/);
+  await inLevel(join(path, 'rewriting'), () => assert.rejects(open(path), /rewriting is in use/));
+  await assertOpensWhole(path);
+});
+
+test('what an interrupted migration has left does not count against the next', async (t) => {
+  const original = await storeOf(t, OLD_STORES['format 1'], 3000);
+  const refusal = await open(original, new Volume(original, 0).disk).catch(
+    (error) => error.message,
+  );
+  const sizeBytes = usedBytesOf(original) + Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
+  const copies = await interruptions(t, original, false);
+  const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
+  await assertOpensWhole(path, 3000, new Volume(path, sizeBytes - usedBytesOf(path)).disk);
 });

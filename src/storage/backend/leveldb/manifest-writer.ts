@@ -54,7 +54,7 @@ export async function adoptTables(
   const moved = (table: TableFile): TableFile => ({ ...table, number: logNumber + table.number });
   for (const table of files.levels.flat())
     await disk.rename(join(source, tableName(table)), join(path, tableName(moved(table))));
-  await writeSmallFile(disk, join(path, `${digits(logNumber)}.log`), '');
+  await using _log = await disk.open(join(path, `${digits(logNumber)}.log`), 'create');
   const levels = files.levels.map((tables) => tables.map(moved));
   return () => replaceManifest(manifest, { ...files, logNumber, levels });
 }

@@ -16,6 +16,7 @@ import type { Disk } from '../../disk.js';
 import { LEAVES_FREE_BYTES } from '../../space-budget.js';
 import { localKey } from '../buckets.js';
 import { BackendError } from '../errors.js';
+import { SCRATCH } from '../level-start.js';
 import { LINKED } from '../leveldb/linked-logs.js';
 
 export const FIRST_FORMAT_WITH_CHECKSUMS = 2;
@@ -26,6 +27,8 @@ export const FIRST_SPLIT_FORMAT = 3;
  * is the key from which on revisions are still bare; it is empty when none is.
  */
 export const BARE_FROM_KEY = localKey('bare-from');
+/** The directory of the copy, within the store's. */
+export const COPY = join(SCRATCH, 'copy');
 /** What a start writes before it looks at the free space. */
 const START_BYTES = 256 << 10;
 /** The tag of protobuf's first field. It differs in every bit from the marker of a checksum. */
@@ -64,7 +67,9 @@ export class BackendSpaceError extends BackendError {
  */
 export async function assertNotOneDatabase(disk: Disk, path: string): Promise<void> {
   // Linked logs must be taken over first, or the next start would write them into the copy.
-  for (const name of [METADATA_DIRECTORY, LINKED]) if (await disk.exists(join(path, name))) return;
+  if (await disk.exists(join(path, LINKED))) return;
+  if (await disk.exists(join(path, COPY))) throw new OldStoreError(path);
+  if (await disk.exists(join(path, METADATA_DIRECTORY))) return;
   // A new store gets its metadata before its first record.
   for (const name of await disk.readDirectory(path)) {
     if (/\.(ldb|log)$/.test(name) && (await disk.fileSizeBytes(join(path, name))) > 0)

@@ -1,10 +1,10 @@
 /** Ends a migration in place that has reached format 3. The store is not copied, and a kill can come at any point. */
 import type { Disk } from '../../disk.js';
 import { BUCKET_PREFIXES, FORMAT_KEY, LIVE_KEY, localKey } from '../buckets.js';
-import type { Table } from '../database.js';
+import type { Database, Table } from '../database.js';
 import { assertSpace, regionsOf } from '../defragment.js';
 import { BackendCorruptError, RecordDamagedError } from '../errors.js';
-import type { StoreRange, StoreView } from '../key-value-store.js';
+import type { StoreBatch, StoreRange, StoreView } from '../key-value-store.js';
 import { BEYOND_LAST_KEY, FIRST_KEY } from '../level-store.js';
 import { DryRunDisk } from '../leveldb/dry-run.js';
 import { encodeNumber } from '../numbers.js';
@@ -16,6 +16,7 @@ import type { SplitDatabase } from '../split-database.js';
 import { BARE_FROM_KEY, BackendSpaceError, isBare, OldStoreError } from './layout.js';
 
 type Pair = [key: Buffer, value: Buffer];
+type Change = (batch: StoreBatch, pair: Pair) => unknown;
 
 const KEY_BUCKET = prefixedRange('key');
 /** The keys on both sides of the revisions. */
@@ -39,7 +40,7 @@ export async function settleBareRecords(
   await assertNotBehindPurge(database, purges);
   if (bareFrom.length > HEADER_BYTES) {
     if (disk instanceof DryRunDisk) throw new OldStoreError(path);
-    for (const region of await regionsOf(database)) await addChecksums(path, database, region);
+    await addChecksums(path, database);
   }
   const checksums = new RecordChecksums();
   let count = 0;
@@ -57,27 +58,24 @@ export async function settleBareRecords(
   await batch.write();
 }
 
-async function addChecksums(
-  path: string,
-  database: SplitDatabase,
-  region: StoreRange,
-): Promise<void> {
+async function addChecksums(path: string, database: SplitDatabase): Promise<void> {
   const { revisions } = database;
   const checksums = new RecordChecksums();
-  // A view verifies nothing.
-  for await (const _ of revisions.checkTables(region));
-  // The new records and their merge are on disk beside the old ones.
-  const writtenBytes = 2 * (await revisions.tableBytes(region));
-  const fits = (await revisions.freeSpaceFor('rescue')) >= writtenBytes;
-  let hasWritten = false;
-  for await (const pairs of batchesOf(database.view(region), ([, value]) => isBare(value))) {
-    if (!fits) throw new BackendSpaceError(path, writtenBytes);
-    const batch = revisions.batch();
-    for (const [key, value] of pairs) batch.put(key, checksums.stored(key, value));
-    await batch.write();
-    hasWritten = true;
+  const regions = await regionsOf(database);
+  // The new records of a region and their merge are on disk beside the old ones.
+  const sizes = await Promise.all(regions.map((region) => revisions.tableBytes(region)));
+  let writtenBytes = 2 * Math.max(0, ...sizes);
+  // Unlike a view, this verifies the blocks.
+  await database.visitAll(KEY_BUCKET, (_key, source, start, end) => {
+    if (isBare(source, start, end)) writtenBytes += HEADER_BYTES;
+  });
+  if ((await revisions.freeSpaceFor('rescue')) < writtenBytes)
+    throw new BackendSpaceError(path, writtenBytes);
+  const add: Change = (batch, [key, value]) => batch.put(key, checksums.stored(key, value));
+  for (const region of regions) {
+    if (await changeAll(database.view(region), revisions, ([, value]) => isBare(value), add))
+      await database.rewrite(revisions, region);
   }
-  if (hasWritten) await database.rewrite(revisions, region);
 }
 
 /** Without an exact count, nothing else shows that a purge has taken records which the metadata needs. */
@@ -101,30 +99,30 @@ export async function removeOldMetadata(database: SplitDatabase): Promise<void> 
   for (const side of SIDES) {
     const old = tables.filter((table) => reaches(table, side));
     if (old.length === 0 || !(await hadSpace(assertSpace(revisions, side)))) continue;
-    let hasDeleted = false;
-    for await (const pairs of batchesOf(revisions.view(side), ([key]) => !key.equals(FORMAT_KEY))) {
-      const batch = revisions.batch();
-      for (const [key] of pairs) batch.del(key);
-      await batch.write();
-      hasDeleted = true;
-    }
-    if (!hasDeleted) continue;
+    const isOld = ([key]: Pair): boolean => !key.equals(FORMAT_KEY);
+    const remove: Change = (batch, [key]) => batch.del(key);
+    if (!(await changeAll(revisions.view(side), revisions, isOld, remove))) continue;
     // The merge of a table that also has revisions can take in the whole store.
     if (old.some((table) => reaches(table, KEY_BUCKET))) await database.writeTables();
     else await database.rewrite(revisions, side);
   }
 }
 
-/** No batch is empty. It closes the view. */
-async function* batchesOf(
+/** Closes the view, and resolves to whether it had a wanted record. */
+async function changeAll(
   view: StoreView,
+  revisions: Database,
   isWanted: (pair: Pair) => boolean,
-): AsyncGenerator<Pair[]> {
+  change: Change,
+): Promise<boolean> {
   try {
-    for (;;) {
+    for (let hasChanged = false; ;) {
       const pairs = await view.nextv(RECORDS_PER_BATCH);
-      if (pairs.length === 0) return;
-      if (pairs.some(isWanted)) yield pairs.filter(isWanted);
+      if (pairs.length === 0) return hasChanged;
+      const batch = revisions.batch();
+      for (const pair of pairs.filter(isWanted)) change(batch, pair);
+      await batch.write();
+      hasChanged ||= pairs.some(isWanted);
     }
   } finally {
     await view.close();

@@ -16,11 +16,11 @@ import type { Disk } from '../../disk.js';
 import { freeSpaceIn } from '../../free-bytes.js';
 import type { BucketName } from '../buckets.js';
 import { type DatabaseDependencies, hasDatabases } from '../database.js';
-import { BackendLockedError } from '../errors.js';
+import { BackendError } from '../errors.js';
 import { DATA_FORMAT, FIRST_VERSION } from '../format.js';
 import { assertNotInUse, removeUnlisted, SCRATCH, whileLocked } from '../level-start.js';
 import { adoptTables, ManifestReader } from '../leveldb/index.js';
-import { BackendSpaceError } from './layout.js';
+import { BackendSpaceError, COPY } from './layout.js';
 import { readOldStore } from './read.js';
 
 /** The checksum, and what LevelDB adds to a record. */
@@ -32,11 +32,13 @@ const MAX_LOG_BYTES = 16 << 20;
 
 /** The part of `Backend` that a migration uses. */
 interface NewStore extends AsyncDisposable {
+  readonly consistentIndex: number;
   put(bucket: BucketName, key: Buffer, value: Buffer): void;
   closeGroup(): void;
   closeEntry(index: number, term: number): void;
   whenNotFull(): Promise<void>;
   sync(): Promise<void>;
+  close(): Promise<void>;
   visitAll(bucket: 'key', visit: () => void): Promise<void>;
 }
 
@@ -50,10 +52,13 @@ export async function migrate(path: string, dependencies: MigrationDependencies)
   const { disk, logger } = dependencies;
   await assertNotInUse(path, disk);
   await disk.removeTree(join(path, SCRATCH));
-  const { format, copyBytes } = await measure(path, dependencies);
   const manifest = new ManifestReader(disk, path);
   await whileLocked(manifest, async () => {
-    await removeUnlisted(manifest);
+    const { format, copyBytes } = await measure(path, dependencies);
+    if (format === DATA_FORMAT) return;
+    // What an interrupted migration has left takes space.
+    await disk.removeTree(join(path, METADATA_DIRECTORY));
+    await removeUnlisted(manifest, true);
     if ((await freeSpaceIn(disk, path, 'rescue')) < copyBytes)
       throw new BackendSpaceError(path, copyBytes);
     if (copyBytes > 0) {
@@ -62,12 +67,12 @@ export async function migrate(path: string, dependencies: MigrationDependencies)
         { path, 'from-format': format, 'to-format': DATA_FORMAT, 'needed-bytes': copyBytes },
       );
     }
-    const copy = join(path, SCRATCH, 'copy');
+    const copy = join(path, COPY);
     await copyStore(path, copy, dependencies);
-    await readBack(copy, dependencies);
     await takeOver(disk, copy, manifest);
-  }).catch((cause: unknown) => {
-    throw causesOf(cause).some(isNoSpace) ? new BackendSpaceError(path, copyBytes, cause) : cause;
+  }).catch(async (cause: unknown) => {
+    if (!causesOf(cause).some(isNoSpace)) throw cause;
+    throw new BackendSpaceError(path, (await measure(path, dependencies)).copyBytes, cause);
   });
 }
 
@@ -93,32 +98,29 @@ async function copyStore(
   dependencies: MigrationDependencies,
 ): Promise<void> {
   await using target = await dependencies.open(copy);
-  const { format, consistentIndex, term } = await readOldStore(path, dependencies, {
+  const { consistentIndex, term } = await readOldStore(path, dependencies, {
     take: (bucket, key, value) => target.put(bucket, Buffer.from(key), Buffer.from(value)),
     pause() {
       target.closeGroup();
       return target.whenNotFull();
     },
   });
-  if (format === DATA_FORMAT)
-    throw new BackendLockedError(`backend: another process has just migrated ${path}`);
   target.closeEntry(consistentIndex, term);
   await target.sync();
-}
-
-/** It also moves the last records from LevelDB's logs to tables. */
-async function readBack(copy: string, { open }: MigrationDependencies): Promise<void> {
-  await using written = await open(copy);
+  await target.close();
+  // This also moves the last records from LevelDB's logs to tables.
+  await using written = await dependencies.open(copy);
+  if (written.consistentIndex !== consistentIndex)
+    throw new BackendError(`backend: ${copy} was removed`);
   await written.visitAll('key', () => {});
 }
 
-/** Steps 3 and 4. The metadata moves last, because LevelDB opens a store that has it; see `assertNotOneDatabase`. */
+/** Steps 3 and 4. */
 async function takeOver(disk: Disk, copy: string, manifest: ManifestReader): Promise<void> {
   const { path } = manifest;
   const commit = hasDatabases(disk)
     ? () => disk.moveDatabase(copy, path)
     : await adoptTables(manifest, copy);
-  await disk.removeTree(join(path, METADATA_DIRECTORY));
   await disk.rename(join(copy, METADATA_DIRECTORY), join(path, METADATA_DIRECTORY));
   await disk.syncDirectory(path);
   await commit();
