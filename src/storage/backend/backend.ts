@@ -155,10 +155,8 @@ export class Backend {
     return await Backend.openAsItIs(options, dependencies).catch(async (error: unknown) => {
       if (!(error instanceof OldStoreError)) throw error;
       const tools = { disk, logger, clock };
-      await migrate(options.path, {
-        ...tools,
-        open: (path) => Backend.openAsItIs({ path }, tools),
-      });
+      const open = (path: string): Promise<Backend> => Backend.openAsItIs({ path }, tools);
+      await migrate(options.path, { ...tools, open });
       return await Backend.openAsItIs(options, dependencies);
     });
   }

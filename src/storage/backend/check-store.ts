@@ -6,7 +6,7 @@ import type { Disk } from '../disk.js';
 import { Backend } from './backend.js';
 import { DryRunDisk } from './leveldb/dry-run.js';
 import { type CheckProgress, checkDirectory } from './leveldb/index.js';
-import { OldStoreError } from './old-store/layout.js';
+import { COPY, OldStoreError } from './old-store/layout.js';
 import { readOldStore } from './old-store/read.js';
 import type { SnapshotPosition } from './scan.js';
 
@@ -15,10 +15,11 @@ import type { SnapshotPosition } from './scan.js';
  * @throws BackendCorruptError
  */
 export async function* checkStore(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
-  const metadataPath = join(path, METADATA_DIRECTORY);
   yield* checkDirectory(disk, path);
-  // Whether the metadata may be missing shows when the store is opened.
-  if (await disk.exists(join(metadataPath, 'CURRENT')))
+  // Whether the metadata may be missing, or is stale beside a copy, shows when the store is opened.
+  const metadataPath = join(path, METADATA_DIRECTORY);
+  if (!(await disk.exists(join(metadataPath, 'CURRENT')))) return;
+  if (!(await disk.exists(join(path, COPY))))
     for await (const _ of checkDirectory(disk, metadataPath));
 }
 
@@ -32,16 +33,12 @@ export async function checkOpening(
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
 ): Promise<SnapshotPosition> {
   const dependencies = { disk: new DryRunDisk(disk), clock, logger: silentLogger };
-  let backend: Backend | undefined;
   try {
-    backend = await Backend.openAsItIs({ path }, dependencies);
+    await using backend = await Backend.openAsItIs({ path }, dependencies);
     await backend.visitAll('key', () => {});
     return { consistentIndex: backend.consistentIndex, term: backend.consistentTerm };
   } catch (error) {
     if (!(error instanceof OldStoreError)) throw error;
     return await readOldStore(path, { ...dependencies, disk }, { take() {} });
-  } finally {
-    // Closing a damaged store fails too, and that error would hide the first one.
-    await backend?.close().catch(() => {});
   }
 }

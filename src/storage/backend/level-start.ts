@@ -121,6 +121,8 @@ export async function whileLocked<T>(
     throw new BackendLockedError(`backend: ${path} is in use by this process`);
   try {
     await disk.makeDirectory(scratch);
+    // What a crash has left of that LevelDB may be damaged. Its `LOCK` must stay: another process may have it.
+    await disk.removeTree(join(scratch, 'CURRENT'));
     // Without links, the lock keeps out only those that do the same work.
     await disk.link(join(path, 'LOCK'), join(scratch, 'LOCK')).catch(() => {});
     const holder = await openLevel({ path: scratch, cacheSizeBytes: 0 }, { disk });

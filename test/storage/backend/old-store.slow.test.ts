@@ -10,6 +10,7 @@ import { FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
 import { Backend, BackendCorruptError, checkOpening } from '../../../src/storage/backend/index.js';
 import { ManifestReader, tableName } from '../../../src/storage/backend/leveldb/index.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
+import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { ObservedDisk } from '../support/observed-disk.js';
@@ -77,7 +78,7 @@ for (const [name, change] of Object.entries(LEFTOVERS)) {
     assert.equal((await checkOpening(path, dependencies)).consistentIndex, ENTRIES);
     const { disk } = new Volume(path, 0);
     if (name.includes('checksums'))
-      await assert.rejects(open(path, disk), /needs \d+ bytes \(5 MiB/);
+      await assert.rejects(open(path, disk), /needs \d+ bytes \(41 MiB/);
     else await assertOpensWhole(path, ENTRIES, disk);
     await assertOpensWhole(path);
     assert.equal(statSync(join(path, 'metadata')).ino, ino);
@@ -189,6 +190,14 @@ test('revisions get their checksums in place, one region at a time', async (t) =
   const refusal = await open(path, volume.disk).catch((error) => error.message);
   volume.freeBytes = Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
   assert.ok(volume.freeBytes < 42 << 20, refusal);
+  // As after a kill, half of a region has its checksums in tables of their own.
+  await inLevel(path, async (store) => {
+    for (let main = 1; main <= 80; main++)
+      await store.put(
+        storedKey(main),
+        new RecordChecksums().stored(storedKey(main), recordOf(main)),
+      );
+  });
   await using backend = await open(path, volume.disk);
   await backend.checkComplete();
   assert.equal(backend.liveBytes, 500 * 100_017);

@@ -19,7 +19,6 @@ import { BackendError } from '../errors.js';
 import { SCRATCH } from '../level-start.js';
 import { LINKED } from '../leveldb/linked-logs.js';
 
-export const FIRST_FORMAT_WITH_CHECKSUMS = 2;
 /** From this format on, the metadata has a database of its own. */
 export const FIRST_SPLIT_FORMAT = 3;
 /**
@@ -29,6 +28,8 @@ export const FIRST_SPLIT_FORMAT = 3;
 export const BARE_FROM_KEY = localKey('bare-from');
 /** The directory of the copy, within the store's. */
 export const COPY = join(SCRATCH, 'copy');
+/** The checksum, and what LevelDB adds to a record. */
+export const RECORD_OVERHEAD_BYTES = 24;
 /** What a start writes before it looks at the free space. */
 const START_BYTES = 256 << 10;
 /** The tag of protobuf's first field. It differs in every bit from the marker of a checksum. */
@@ -54,7 +55,7 @@ export class BackendSpaceError extends BackendError {
   constructor(path: string, writtenBytes: number, cause?: unknown) {
     const neededBytes = writtenBytes + LEAVES_FREE_BYTES.rescue + START_BYTES;
     super(
-      `backend: not enough free disk space to migrate ${path}: that needs ${neededBytes} bytes (${Math.ceil(neededBytes / 2 ** 20)} MiB). No record has changed: free that much, or enlarge the volume`,
+      `backend: not enough free disk space to migrate ${path}: that needs ${neededBytes} bytes (${Math.ceil(neededBytes / 2 ** 20)} MiB). Nothing is lost: free that much, or enlarge the volume`,
       { cause },
     );
   }

@@ -1,7 +1,7 @@
 /** Ends a migration in place that has reached format 3. The store is not copied, and a kill can come at any point. */
 import type { Disk } from '../../disk.js';
 import { BUCKET_PREFIXES, FORMAT_KEY, LIVE_KEY, localKey } from '../buckets.js';
-import type { Database, Table } from '../database.js';
+import { type Database, MAX_TABLE_BYTES, type Table } from '../database.js';
 import { assertSpace, regionsOf } from '../defragment.js';
 import { BackendCorruptError, RecordDamagedError } from '../errors.js';
 import type { StoreBatch, StoreRange, StoreView } from '../key-value-store.js';
@@ -13,7 +13,13 @@ import { HEADER_BYTES, RecordChecksums } from '../record-checksum.js';
 import { prefixedRange } from '../scan.js';
 import { hadSpace } from '../space.js';
 import type { SplitDatabase } from '../split-database.js';
-import { BARE_FROM_KEY, BackendSpaceError, isBare, OldStoreError } from './layout.js';
+import {
+  BARE_FROM_KEY,
+  BackendSpaceError,
+  isBare,
+  OldStoreError,
+  RECORD_OVERHEAD_BYTES,
+} from './layout.js';
 
 type Pair = [key: Buffer, value: Buffer];
 type Change = (batch: StoreBatch, pair: Pair) => unknown;
@@ -61,20 +67,22 @@ export async function settleBareRecords(
 async function addChecksums(path: string, database: SplitDatabase): Promise<void> {
   const { revisions } = database;
   const checksums = new RecordChecksums();
-  const regions = await regionsOf(database);
-  // The new records of a region and their merge are on disk beside the old ones.
-  const sizes = await Promise.all(regions.map((region) => revisions.tableBytes(region)));
-  let writtenBytes = 2 * Math.max(0, ...sizes);
-  // Unlike a view, this verifies the blocks.
-  await database.visitAll(KEY_BUCKET, (_key, source, start, end) => {
-    if (isBare(source, start, end)) writtenBytes += HEADER_BYTES;
-  });
-  if ((await revisions.freeSpaceFor('rescue')) < writtenBytes)
-    throw new BackendSpaceError(path, writtenBytes);
   const add: Change = (batch, [key, value]) => batch.put(key, checksums.stored(key, value));
-  for (const region of regions) {
-    if (await changeAll(database.view(region), revisions, ([, value]) => isBare(value), add))
-      await database.rewrite(revisions, region);
+  for (const region of await regionsOf(database)) {
+    let [liveBytes, bareBytes] = [0, 0];
+    // Unlike a view, this verifies the blocks.
+    await database.visitAll(region, (key, source, start, end) => {
+      const sizeBytes = key.length + end - start + RECORD_OVERHEAD_BYTES;
+      liveBytes += sizeBytes;
+      if (isBare(source, start, end)) bareBytes += sizeBytes;
+    });
+    // After a kill, the new records may all be there, but not merged.
+    if (bareBytes === 0 && !region.hasOverlap) continue;
+    // The refusal names enough for the largest usual region too, which has two tables.
+    if ((await revisions.freeSpaceFor('rescue')) < bareBytes + liveBytes)
+      throw new BackendSpaceError(path, 2 * Math.max(liveBytes, 2.25 * MAX_TABLE_BYTES));
+    await changeAll(database.view(region), revisions, ([, value]) => isBare(value), add);
+    await database.rewrite(revisions, region);
   }
 }
 

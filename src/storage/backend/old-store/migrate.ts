@@ -18,13 +18,11 @@ import type { BucketName } from '../buckets.js';
 import { type DatabaseDependencies, hasDatabases } from '../database.js';
 import { BackendError } from '../errors.js';
 import { DATA_FORMAT, FIRST_VERSION } from '../format.js';
-import { assertNotInUse, removeUnlisted, SCRATCH, whileLocked } from '../level-start.js';
+import { assertNotInUse, removeUnlisted, whileLocked } from '../level-start.js';
 import { adoptTables, ManifestReader } from '../leveldb/index.js';
-import { BackendSpaceError, COPY } from './layout.js';
+import { BackendSpaceError, COPY, RECORD_OVERHEAD_BYTES } from './layout.js';
 import { readOldStore } from './read.js';
 
-/** The checksum, and what LevelDB adds to a record. */
-const RECORD_OVERHEAD_BYTES = 24;
 /** The index and the block trailers of a table. */
 const TABLE_OVERHEAD = 1.02;
 /** Records that are in a log of LevelDB and in a table at once. */
@@ -51,13 +49,12 @@ export interface MigrationDependencies extends DatabaseDependencies {
 export async function migrate(path: string, dependencies: MigrationDependencies): Promise<void> {
   const { disk, logger } = dependencies;
   await assertNotInUse(path, disk);
-  await disk.removeTree(join(path, SCRATCH));
   const manifest = new ManifestReader(disk, path);
   await whileLocked(manifest, async () => {
     const { format, copyBytes } = await measure(path, dependencies);
     if (format === DATA_FORMAT) return;
-    // What an interrupted migration has left takes space.
-    await disk.removeTree(join(path, METADATA_DIRECTORY));
+    // What an interrupted migration has left takes space. The copy shows that the metadata is stale, so it goes last.
+    for (const name of [METADATA_DIRECTORY, COPY]) await disk.removeTree(join(path, name));
     await removeUnlisted(manifest, true);
     if ((await freeSpaceIn(disk, path, 'rescue')) < copyBytes)
       throw new BackendSpaceError(path, copyBytes);

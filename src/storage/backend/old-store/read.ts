@@ -21,13 +21,10 @@ import { PurgeTraces } from '../purges.js';
 import { HEADER_BYTES, RecordChecksums, storedChecksum } from '../record-checksum.js';
 import { prefixedRange, type SnapshotPosition } from '../scan.js';
 import { SplitDatabase } from '../split-database.js';
-import {
-  BARE_FROM_KEY,
-  FIRST_FORMAT_WITH_CHECKSUMS,
-  FIRST_SPLIT_FORMAT,
-  isBare,
-} from './layout.js';
+import { BARE_FROM_KEY, FIRST_SPLIT_FORMAT, isBare } from './layout.js';
 import { assertNotBehindPurge } from './leftovers.js';
+
+const FIRST_FORMAT_WITH_CHECKSUMS = 2;
 
 export interface RecordSink {
   /** The buffers are valid only during the call. */
