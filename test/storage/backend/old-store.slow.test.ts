@@ -39,7 +39,7 @@ function filesOf(path: string): [string, Buffer][] {
   return names.map((name) => [name, readFileSync(join(path, name))]);
 }
 
-async function assertOpensWhole(path: string, count = ENTRIES, disk?: Disk): Promise<void> {
+async function assertWhole(path: string, count = ENTRIES, disk?: Disk): Promise<void> {
   const backend = await open(path, disk);
   try {
     assert.equal(backend.consistentIndex, count);
@@ -48,6 +48,11 @@ async function assertOpensWhole(path: string, count = ENTRIES, disk?: Disk): Pro
   } finally {
     await backend.close();
   }
+}
+
+/** The tables of a copy do not overlap, so no merge of LevelDB's can leave one that is not listed. */
+async function assertMigrates(path: string, count = ENTRIES, disk?: Disk): Promise<void> {
+  await assertWhole(path, count, disk);
   const listed = (await new ManifestReader(nodeDisk, path).read())?.levels.flat().map(tableName);
   const left = readdirSync(path).filter((name) => /\.ldb$|rewriting/.test(name));
   assert.deepEqual(left.sort(), listed?.sort());
@@ -65,7 +70,7 @@ for (const [name, change] of Object.entries(OLD_STORES)) {
       await (await Backend.open({ path: each }, { ...dependencies, logger })).close();
     }
     assert.match(lines.join('\n'), /^migrating the store to data format 3: .* no way back$/);
-    await assertOpensWhole(path);
+    await assertMigrates(path);
     await inLevel(path, (store) => store.del(storedKey(2)));
     await assert.rejects(checkOpening(path, dependencies), /1 record\(s\) of keys are missing/);
   });
@@ -79,8 +84,8 @@ for (const [name, change] of Object.entries(LEFTOVERS)) {
     const { disk } = new Volume(path, 0);
     if (name.includes('checksums'))
       await assert.rejects(open(path, disk), /needs \d+ bytes \(41 MiB/);
-    else await assertOpensWhole(path, ENTRIES, disk);
-    await assertOpensWhole(path);
+    else await assertWhole(path, ENTRIES, disk);
+    await assertWhole(path);
     assert.equal(statSync(join(path, 'metadata')).ino, ino);
     const keys = await inLevel(path, (store) => store.keys().all());
     assert.deepEqual(
@@ -152,7 +157,7 @@ for (const losesPower of [false, true]) {
         `${isOld ? 'old' : 'new'}${existsSync(join(copy, 'metadata')) ? ' with metadata' : ''}`,
       );
       assert.equal((await checkOpening(copy, dependencies)).consistentIndex, ENTRIES);
-      await assertOpensWhole(copy);
+      await assertMigrates(copy);
     }
     assert.deepEqual([...states], ['old', 'old with metadata', 'new with metadata']);
   });
@@ -171,7 +176,7 @@ test('logs that an interrupted start of the earlier version has linked are taken
   mkdirSync(join(path, 'held-logs'));
   for (const name of readdirSync(path).filter((each) => each.endsWith('.log')))
     cpSync(join(path, name), join(path, 'held-logs', name));
-  await assertOpensWhole(path);
+  await assertMigrates(path);
 });
 
 test('revisions get their checksums in place, one region at a time', async (t) => {
@@ -217,7 +222,7 @@ test('a copy that does not fit is refused with the bytes that it needs, and they
   volume.freeBytes = neededBytes - 300_000;
   await assert.rejects(open(path, volume.disk), { name: 'BackendSpaceError' });
   volume.freeBytes = neededBytes;
-  await assertOpensWhole(path, 40_000, volume.disk);
+  await assertMigrates(path, 40_000, volume.disk);
   const backend = await open(path);
   t.after(() => backend.close());
   assert.ok((await backend.space.regions()).every(({ hasOverlap }) => !hasOverlap));
@@ -233,7 +238,7 @@ test('a disk that fills during the copy gets its space back', async (t) => {
   await assert.rejects(open(path, disk), /that needs \d+ bytes/);
   assert.deepEqual(filesOf(path), before);
   assert.ok(!existsSync(join(path, 'rewriting')));
-  await assertOpensWhole(path);
+  await assertMigrates(path);
 });
 
 test('a store that is in use is not migrated, and nobody can open it during the copy', async (t) => {
@@ -248,7 +253,7 @@ test('a store that is in use is not migrated, and nobody can open it during the 
       spawnSync(process.execPath, ['--input-type=module', '-e', program, path]).stdout,
     );
   });
-  await assertOpensWhole(path, ENTRIES, disk);
+  await assertMigrates(path, ENTRIES, disk);
   assert.equal(answer, 'LEVEL_LOCKED\n');
 });
 
@@ -269,7 +274,7 @@ test('without hard links, a second start leaves the copy alone, and a lost copy 
   };
   await assert.rejects(open(path, disk), /copy was removed/);
   await inLevel(join(path, 'rewriting'), () => assert.rejects(open(path), /rewriting is in use/));
-  await assertOpensWhole(path);
+  await assertMigrates(path);
 });
 
 test('what an interrupted migration has left does not count against the next', async (t) => {
@@ -280,5 +285,5 @@ test('what an interrupted migration has left does not count against the next', a
   const sizeBytes = usedBytesOf(original) + Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
   const copies = await interruptions(t, original, false);
   const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
-  await assertOpensWhole(path, 3000, new Volume(path, sizeBytes - usedBytesOf(path)).disk);
+  await assertMigrates(path, 3000, new Volume(path, sizeBytes - usedBytesOf(path)).disk);
 });
