@@ -4,23 +4,24 @@ import { METADATA_DIRECTORY } from '../../base/layout.js';
 import { silentLogger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { Backend } from './backend.js';
+import { formatOf } from './format.js';
 import { DryRunDisk } from './leveldb/dry-run.js';
-import { type CheckProgress, checkDirectory } from './leveldb/index.js';
-import { COPY, OldStoreError } from './old-store/layout.js';
+import { type CheckProgress, checkDirectory, visitTables } from './leveldb/index.js';
+import { FIRST_SPLIT_FORMAT, OldStoreError } from './old-store/layout.js';
 import { readOldStore } from './old-store/read.js';
 import type { SnapshotPosition } from './scan.js';
 
 /**
  * Verifies the tables of a store of any format, one of the revisions in each step. The store may be in use.
- * @throws BackendCorruptError
+ * @throws BackendCorruptError, BackendFormatError
  */
 export async function* checkStore(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
   yield* checkDirectory(disk, path);
-  // Whether the metadata may be missing, or is stale beside a copy, shows when the store is opened.
-  const metadataPath = join(path, METADATA_DIRECTORY);
-  if (!(await disk.exists(join(metadataPath, 'CURRENT')))) return;
-  if (!(await disk.exists(join(path, COPY))))
-    for await (const _ of checkDirectory(disk, metadataPath));
+  const format = await formatOf(path, {
+    visitAll: ({ gte, lt }, visit) => visitTables(disk, path, { from: gte, below: lt }, visit),
+  });
+  if (format < FIRST_SPLIT_FORMAT) return;
+  for await (const _ of checkDirectory(disk, join(path, METADATA_DIRECTORY)));
 }
 
 /**

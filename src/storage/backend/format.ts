@@ -93,9 +93,9 @@ async function create(path: string, revisions: Database, metadata: Database): Pr
 }
 
 /** 0 if none is stored. @throws BackendFormatError for a later format */
-export async function formatOf(path: string, revisions: Database): Promise<number> {
+export async function formatOf(path: string, part: Pick<Database, 'visitAll'>): Promise<number> {
   const records: Buffer[] = [];
-  await revisions.visitAll(LOCAL_RECORDS, (key, source, start, end) => {
+  await part.visitAll(LOCAL_RECORDS, (key, source, start, end) => {
     if (FORMAT_KEY.subarray(1).equals(key)) records.push(Buffer.from(source.subarray(start, end)));
   });
   const [record] = records;

@@ -64,9 +64,8 @@ export async function migrate(path: string, dependencies: MigrationDependencies)
         { path, 'from-format': format, 'to-format': DATA_FORMAT, 'needed-bytes': copyBytes },
       );
     }
-    const copy = join(path, COPY);
-    await copyStore(path, copy, dependencies);
-    await takeOver(disk, copy, manifest);
+    await copyStore(path, join(path, COPY), dependencies);
+    await takeOver(disk, join(path, COPY), manifest);
   }).catch(async (cause: unknown) => {
     if (!causesOf(cause).some(isNoSpace)) throw cause;
     throw new BackendSpaceError(path, (await measure(path, dependencies)).copyBytes, cause);
