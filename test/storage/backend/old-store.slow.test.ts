@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
 import { Backend, BackendCorruptError, checkOpening } from '../../../src/storage/backend/index.js';
+import { removeUnlisted } from '../../../src/storage/backend/level-start.js';
 import { ManifestReader, tableName } from '../../../src/storage/backend/leveldb/index.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
@@ -30,6 +31,8 @@ async function storeOf(t: TestContext, change: (path: string) => Promise<void>, 
   for (let index = 1; index <= count; index++) applyEntry(backend, index);
   await backend.close();
   await change(path);
+  // Closing can interrupt a merge of LevelDB's. Its half-written table is no part of the store, and a migration removes it.
+  await removeUnlisted(new ManifestReader(nodeDisk, path), true);
   return path;
 }
 
