@@ -212,7 +212,7 @@ export class StoreRemains {
 
   /** Replaces the small records that a migration has left with the revisions. */
   async #readMetadata(isOptional: boolean): Promise<void> {
-    const originals = new Map(this.#small);
+    const [originals, originalIndex] = [new Map(this.#small), this.index];
     this.#small.clear();
     let end = Number.POSITIVE_INFINITY;
     for await (const write of this.#isStrict ? this.#metadataWrites() : []) {
@@ -220,8 +220,8 @@ export class StoreRemains {
     }
     for await (const write of this.#metadataWrites())
       if (write.sequence < end) this.#takeSmall(write);
-    // The first migration of a store of format 0 may have been interrupted.
-    this.#isSplit = !isOptional || this.#small.size > 0;
+    // The migration of a store of format 0 may have been interrupted, and the store used again.
+    this.#isSplit = !isOptional || (this.#small.size > 0 && this.index >= originalIndex);
     if (!this.#isSplit) for (const [name, write] of originals) this.#small.set(name, write);
   }
 
