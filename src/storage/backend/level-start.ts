@@ -110,23 +110,31 @@ async function shortenLongManifest(manifest: ManifestReader): Promise<void> {
  * Holds the lock of a closed database. Node.js cannot lock files, so an empty LevelDB in a scratch directory takes it,
  * through a second name of the file `LOCK`.
  */
-export async function whileLocked<T>(
+export async function whileLocked(
   { disk, path }: ManifestReader,
-  work: () => Promise<T>,
-): Promise<T> {
+  work: () => Promise<void>,
+): Promise<void> {
   const scratch = join(path, SCRATCH);
-  if (hasDatabases(disk)) return await work().finally(() => disk.removeTree(scratch));
+  const removeScratch = (): Promise<void> => disk.removeTree(scratch);
+  // After a failure, the copy of a migration may be all that marks the metadata as stale.
+  const fail = async (error: unknown): Promise<never> => {
+    if (!(await disk.exists(join(path, METADATA_DIRECTORY)))) await removeScratch();
+    throw error;
+  };
+  if (hasDatabases(disk)) return await work().then(removeScratch, fail);
   const release = await reserveDirectory(path);
   if (release === undefined)
     throw new BackendLockedError(`backend: ${path} is in use by this process`);
   try {
     await disk.makeDirectory(scratch);
-    // What a crash has left of that LevelDB may be damaged. Its `LOCK` must stay: another process may have it.
-    await disk.removeTree(join(scratch, 'CURRENT'));
+    // What a crash has left of that LevelDB may be damaged, and takes space. Its `LOCK` must stay: another process may have it.
+    for (const name of await disk.readDirectory(scratch))
+      if (/^(CURRENT|MANIFEST|LOG)/.test(name)) await disk.removeTree(join(scratch, name));
     // Without links, the lock keeps out only those that do the same work.
     await disk.link(join(path, 'LOCK'), join(scratch, 'LOCK')).catch(() => {});
     const holder = await openLevel({ path: scratch, cacheSizeBytes: 0 }, { disk });
-    return await work().finally(() => holder.close().then(() => disk.removeTree(scratch)));
+    const done = work().finally(() => holder.close());
+    await done.then(removeScratch, fail);
   } finally {
     release();
   }
