@@ -12,6 +12,7 @@ import { removeUnlisted } from '../../../src/storage/backend/level-start.js';
 import { ManifestReader, tableName } from '../../../src/storage/backend/leveldb/index.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
+import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { ObservedDisk } from '../support/observed-disk.js';
@@ -86,7 +87,7 @@ for (const [name, change] of Object.entries(LEFTOVERS)) {
     assert.equal((await checkOpening(path, dependencies)).consistentIndex, ENTRIES);
     const { disk } = new Volume(path, 0);
     if (name.includes('checksums'))
-      await assert.rejects(open(path, disk), /needs \d+ bytes \(41 MiB/);
+      await assert.rejects(open(path, disk), /needs \d+ bytes \(5 MiB/);
     else await assertWhole(path, ENTRIES, disk);
     await assertWhole(path);
     assert.equal(statSync(join(path, 'metadata')).ino, ino);
@@ -166,13 +167,23 @@ for (const losesPower of [false, true]) {
   });
 }
 
-test('what the earlier version writes after an interruption is not lost', async (t) => {
-  const copies = await interruptions(t, await storeOf(t, OLD_STORES['format 1']), false);
-  const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
-  await inLevel(path, (store) => store.put(Buffer.from('\x07later'), Buffer.from('yes')));
-  await using backend = await open(path);
-  assert.equal(backend.getSync('lease', Buffer.from('later'))?.toString(), 'yes');
-});
+for (const name of ['format 0', 'format 1'] as const) {
+  test(`what is written in ${name} after an interruption is not lost, nor in a salvage`, async (t) => {
+    const copies = await interruptions(t, await storeOf(t, OLD_STORES[name]), false);
+    const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
+    await inLevel(path, async (store) => {
+      await store.put(Buffer.from('\x07later'), Buffer.from('yes'));
+      await store.put(Buffer.from('\x0aconsistent_index'), encodeNumber(ENTRIES + 1));
+    });
+    await using salvaged = await open(join(temporaryDirectory(t), 'salvaged'));
+    await new StoreRemains(path, true, dependencies).read(salvaged);
+    await using migrated = await open(path);
+    for (const backend of [salvaged, migrated]) {
+      assert.equal(backend.getSync('lease', Buffer.from('later'))?.toString(), 'yes');
+      assert.equal(backend.consistentIndex, ENTRIES + 1);
+    }
+  });
+}
 
 test('logs that an interrupted start of the earlier version has linked are taken over first', async (t) => {
   const path = await storeOf(t, OLD_STORES['format 1']);
@@ -182,22 +193,29 @@ test('logs that an interrupted start of the earlier version has linked are taken
   await assertMigrates(path);
 });
 
-test('revisions get their checksums in place, one region at a time', async (t) => {
+/** A store of format 3 with these revisions, which lack their checksums. */
+async function bareStoreOf(t: TestContext, records: Buffer[]) {
   const path = join(temporaryDirectory(t), 'backend');
-  const recordOf = (main: number) => Buffer.alloc(100_000, `\n${main}`);
-  const first = await open(path);
-  await first.close();
+  await (await open(path)).close();
   await inLevel(path, async (store) => {
-    for (let main = 1; main <= 500; main++) await store.put(storedKey(main), recordOf(main));
+    for (const [at, record] of records.entries()) await store.put(storedKey(at + 1), record);
   });
   await inLevel(join(path, 'metadata'), async (store) => {
-    await putChecked(store, 'last', storedKey(500));
+    await putChecked(store, 'last', storedKey(records.length));
     await putChecked(store, 'bare-from', Buffer.alloc(1));
   });
   const volume = new Volume(path, 1 << 20);
   const refusal = await open(path, volume.disk).catch((error) => error.message);
   volume.freeBytes = Number(/that needs (\d+) bytes/.exec(refusal)?.[1]);
-  assert.ok(volume.freeBytes < 42 << 20, refusal);
+  return { path, volume };
+}
+
+const recordOf = (main: number) => Buffer.alloc(100_000, `\n${main}`);
+const records = (length: number) => Array.from({ length }, (_, at) => recordOf(at + 1));
+
+test('revisions get their checksums in place, one region at a time', async (t) => {
+  const { path, volume } = await bareStoreOf(t, records(500));
+  assert.ok(volume.freeBytes < 42 << 20, `${volume.freeBytes}`);
   // As after a kill, half of a region has its checksums in tables of their own.
   await inLevel(path, async (store) => {
     for (let main = 1; main <= 80; main++)
@@ -211,6 +229,12 @@ test('revisions get their checksums in place, one region at a time', async (t) =
   assert.equal(backend.liveBytes, 500 * 100_017);
   assert.deepEqual(backend.getSync('key', revisionKey(250, 0)), recordOf(250));
   assert.ok(usedBytesOf(path) < 51e6, `${usedBytesOf(path)}`);
+});
+
+test('the bytes that are named for checksums suffice if a later region is the largest', async (t) => {
+  const { path, volume } = await bareStoreOf(t, [...records(150), Buffer.alloc(25e6, '\n')]);
+  await using backend = await open(path, volume.disk);
+  assert.equal(backend.liveBytes, 150 * 100_017 + 25e6 + 17);
 });
 
 test('a copy that does not fit is refused with the bytes that it needs, and they suffice', async (t) => {
@@ -242,6 +266,28 @@ test('a disk that fills during the copy gets its space back', async (t) => {
   assert.deepEqual(filesOf(path), before);
   assert.ok(!existsSync(join(path, 'rewriting')));
   await assertMigrates(path);
+});
+
+test('after a disk was full at any step of the switch, LevelDB does not open the old store', async (t) => {
+  const original = await storeOf(t, OLD_STORES['format 1']);
+  const currentOf = (path: string) => readFileSync(join(path, 'CURRENT'), 'utf8');
+  for (let step = 0, isOld = true; isOld; step++) {
+    const path = temporaryDirectory(t);
+    cpSync(original, path, { recursive: true });
+    let left = step;
+    const disk = new ObservedDisk(() => {
+      if (!existsSync(join(path, 'metadata')) || left-- !== 0) return;
+      throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    });
+    await assert.rejects(open(path, disk), { name: 'BackendSpaceError' });
+    isOld = currentOf(path) === currentOf(original);
+    assert.ok(isOld || step > 0);
+    if (isOld) {
+      await assert.rejects(Backend.openAsItIs({ path }, dependencies), { name: 'OldStoreError' });
+      assert.equal(currentOf(path), currentOf(original));
+    }
+    await assertMigrates(path);
+  }
 });
 
 test('a store that is in use is not migrated, and nobody can open it during the copy', async (t) => {

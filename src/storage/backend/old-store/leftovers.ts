@@ -1,7 +1,7 @@
 /** Ends a migration in place that has reached format 3. The store is not copied, and a kill can come at any point. */
 import type { Disk } from '../../disk.js';
 import { BUCKET_PREFIXES, FORMAT_KEY, LIVE_KEY, localKey } from '../buckets.js';
-import { type Database, MAX_TABLE_BYTES, type Table } from '../database.js';
+import type { Database, Table } from '../database.js';
 import { assertSpace, regionsOf } from '../defragment.js';
 import { BackendCorruptError, RecordDamagedError } from '../errors.js';
 import type { StoreBatch, StoreRange, StoreView } from '../key-value-store.js';
@@ -68,19 +68,25 @@ async function addChecksums(path: string, database: SplitDatabase): Promise<void
   const { revisions } = database;
   const checksums = new RecordChecksums();
   const add: Change = (batch, [key, value]) => batch.put(key, checksums.stored(key, value));
+  const steps: [region: StoreRange, writtenBytes: number][] = [];
+  let [addedBytes, neededBytes] = [0, 0];
   for (const region of await regionsOf(database)) {
-    let [liveBytes, bareBytes] = [0, 0];
-    // Unlike a view, this verifies the blocks.
+    const addedBefore = addedBytes;
+    let writtenBytes = 0;
+    // Unlike a view, this verifies the blocks. A new record is written, and then merged with the rest of its region.
     await database.visitAll(region, (key, source, start, end) => {
-      const sizeBytes = key.length + end - start + RECORD_OVERHEAD_BYTES;
-      liveBytes += sizeBytes;
-      if (isBare(source, start, end)) bareBytes += sizeBytes;
+      const isNew = isBare(source, start, end);
+      writtenBytes += (key.length + end - start + RECORD_OVERHEAD_BYTES) * (isNew ? 2 : 1);
+      if (isNew) addedBytes += HEADER_BYTES;
     });
     // After a kill, the new records may all be there, but not merged.
-    if (bareBytes === 0 && !region.hasOverlap) continue;
-    // The refusal names enough for the largest usual region too, which has two tables.
-    if ((await revisions.freeSpaceFor('rescue')) < bareBytes + liveBytes)
-      throw new BackendSpaceError(path, 2 * Math.max(liveBytes, 2.25 * MAX_TABLE_BYTES));
+    if (addedBytes === addedBefore && !region.hasOverlap) continue;
+    steps.push([region, writtenBytes]);
+    neededBytes = Math.max(neededBytes, addedBefore + writtenBytes);
+  }
+  for (const [region, writtenBytes] of steps) {
+    if ((await revisions.freeSpaceFor('rescue')) < writtenBytes)
+      throw new BackendSpaceError(path, neededBytes);
     await changeAll(database.view(region), revisions, ([, value]) => isBare(value), add);
     await database.rewrite(revisions, region);
   }
