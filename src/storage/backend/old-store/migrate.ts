@@ -32,9 +32,8 @@ const MAX_LOG_BYTES = 16 << 20;
 interface NewStore extends AsyncDisposable {
   readonly consistentIndex: number;
   put(bucket: BucketName, key: Buffer, value: Buffer): void;
-  closeGroup(): void;
   closeEntry(index: number, term: number): void;
-  whenNotFull(): Promise<void>;
+  whenWritten(): Promise<void>;
   sync(): Promise<void>;
   close(): Promise<void>;
   visitAll(bucket: 'key', visit: () => void): Promise<void>;
@@ -96,10 +95,8 @@ async function copyStore(
   await using target = await dependencies.open(copy);
   const { consistentIndex, term } = await readOldStore(path, dependencies, {
     take: (bucket, key, value) => target.put(bucket, Buffer.from(key), Buffer.from(value)),
-    pause() {
-      target.closeGroup();
-      return target.whenNotFull();
-    },
+    // The usual write buffer would add 70 MiB to the peak of memory, and save no time.
+    pause: () => target.whenWritten(),
   });
   target.closeEntry(consistentIndex, term);
   await target.sync();
