@@ -34,6 +34,9 @@ export const MAX_DEPTH = 200;
  * a thousand times larger.
  */
 const MAX_LENGTH = 32 * 1024 * 1024;
+/** The package copies a line with its indentation once for each level around it. This many take it about a second. */
+const MAX_COPIED_INDENTS = 2 ** 28;
+const TOO_LONG = 'the output would be too long';
 
 /**
  * Converts a value to a document that ends with a line break.
@@ -48,20 +51,16 @@ export function toYaml(value: Value): string {
   const text = document
     .toString({ indentSeq: false, lineWidth: 0, doubleQuotedAsJSON: true })
     .replace(new RegExp(UNPRINTABLE, 'gu'), escaped);
-  checkLength(text.length);
+  if (text.length > MAX_LENGTH) throw new YamlError(TOO_LONG);
   return text;
 }
 
-function checkLength(length: number): void {
-  if (length > MAX_LENGTH) throw new YamlError('the output would be too long');
-}
-
 function toNodes(root: Value): Node {
-  // The package has no limit, so count before it writes. Each level indents a line by about one space or more.
-  let indentation = 0;
+  // The package has no limit, so count before it writes.
+  let copiedIndents = 0;
   const indent = (lineCount: number, depth: number): void => {
-    indentation += lineCount * depth;
-    checkLength(indentation);
+    copiedIndents += lineCount * depth ** 2;
+    if (copiedIndents > MAX_COPIED_INDENTS) throw new YamlError(TOO_LONG);
   };
   const toNode = (value: Value, depth: number): Node => {
     if (!isList(value) && !isFields(value)) {

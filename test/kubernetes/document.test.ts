@@ -172,8 +172,11 @@ test('a value that is too deep, or too long once it is indented, is refused', ()
     depth === 0 ? value : [nested(depth - 1, value)];
   assert.equal(toYaml(nested(200, 1)), `${'- '.repeat(200)}1\n`);
   assert.throws(() => toYaml(nested(201, 1)), /nested too deeply/);
-  for (const long of [Array(200_000).fill(1), 'a\n'.repeat(200_000)])
+  for (const long of [Array(20_000).fill(1), 'a\n'.repeat(20_000)]) {
     assert.throws(() => toYaml(nested(190, long)), /too long/);
+    assert.deepEqual(parse(toYaml(nested(60, long))), nested(60, long));
+  }
+  assert.throws(() => toYaml(nested(9, 'a\n'.repeat(2_000_000))), /too long/);
 });
 
 test('texts that older readers take for something else stand in quotes', () => {
