@@ -15,7 +15,8 @@ import {
   DowngradeInfoSetRequest,
 } from '../proto/generated/membershippb.js';
 import { RequestKind } from '../proto/internal-request.js';
-import type { ProposalCallback, Proposals } from './replication/proposals.js';
+import { promised } from '../storage/disk.js';
+import type { Proposals } from './replication/proposals.js';
 import { supports } from './state/releases.js';
 
 export interface OwnRequestsDependencies {
@@ -47,7 +48,7 @@ export class OwnRequests {
     const kind = RequestKind.clusterVersionSet;
     const body = ClusterVersionSetRequest.encode({ ver });
     if (supports(ver, 'clusterRequests') === true) return this.#submit(kind, body);
-    return applied((settle) => proposals.submitInBothForms(kind, body, auth.ownRequester, settle));
+    return promised((settle) => proposals.submitInBothForms(kind, body, auth.ownRequester, settle));
   }
 
   /** Starts a downgrade of the cluster to a version, or cancels it. */
@@ -107,17 +108,11 @@ export class OwnRequests {
 
   #submit(kind: RequestKind, body: Buffer): Promise<void> {
     const { proposals, auth } = this.#dependencies;
-    return applied((settle) => proposals.submit(kind, body, auth.ownRequester, settle));
+    return promised((settle) => proposals.submit(kind, body, auth.ownRequester, settle));
   }
 }
 
 function rootPasswordChange(hash: string, password: string): Buffer {
   const hashedPassword = Buffer.from(hash).toString('base64');
   return AuthUserChangePasswordRequest.encode({ name: ROOT, password, hashedPassword });
-}
-
-function applied(submit: (settle: ProposalCallback) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    submit((error) => (error === null ? resolve() : reject(error)));
-  });
 }

@@ -11,6 +11,7 @@ import {
   type NodeId,
   type Snapshot,
 } from '../../raft/index.js';
+import { promised } from '../../storage/disk.js';
 import type { Wal } from '../../storage/wal/index.js';
 import type { ApplyQueue } from './apply-queue.js';
 import type { DurableLog } from './durable-log.js';
@@ -248,18 +249,14 @@ export class AppendQueue {
   }
 
   #persistSnapshot(message: Message, { metadata }: Snapshot): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const settle = (error: Error | null): void => {
-        if (error === null) resolve();
-        else reject(error);
-      };
+    return promised((done) => {
       // At the next start, the snapshot record is valid only if the stored commit index has reached it. The
       // commit index is written after the record. Later entries without a valid record would leave a gap in
       // the log.
       this.#wal.saveSnapshot(metadata, () => {});
       this.#wal.append(hardStateOf(message), [], () => {});
       this.#wal.append(undefined, message.entries, () => {});
-      this.#wal.sync(settle);
+      this.#wal.sync(done);
     });
   }
 

@@ -4,6 +4,7 @@ import type { Scope } from '../../base/scope.js';
 import type { MvccStore } from '../../mvcc/index.js';
 import { NO_NODE, type ReadState } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
+import { promised } from '../../storage/disk.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
@@ -115,9 +116,7 @@ export class LinearizableReads {
 
   /** Like {@link wait}, but returns a promise; for rare reads. */
   ready(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.wait((error) => (error === null ? resolve() : reject(error)));
-    });
+    return promised((done) => this.wait(done));
   }
 
   #ask(): void {

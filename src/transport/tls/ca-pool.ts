@@ -29,9 +29,8 @@ export class CaPool {
     this.forHandshakes = forHandshakes;
     for (const der of certificates) {
       for (const subject of ifWellFormed(() => certificateFields(der).subject.hex)) {
-        const others = this.#encoded.get(subject) ?? [];
-        if (!others.some((other) => other.equals(der)))
-          this.#encoded.set(subject, [...others, der]);
+        const others = this.#encoded.getOrInsert(subject, []);
+        if (!others.some((other) => other.equals(der))) others.push(der);
       }
     }
   }

@@ -54,22 +54,21 @@ function fromEnvironment(session: Session): string[] {
  */
 function plan(invocation: Invocation, variables: readonly string[]): WatchPlan {
   const command = invocation.afterSeparator ?? [];
-  const fail = (message: string): CommandError => badArguments(message);
   if (invocation.afterSeparator !== undefined && command.length === 0) {
-    throw fail(`${BAD_NUMBER} (found separator --, but no commands)`);
+    throw badArguments(`${BAD_NUMBER} (found separator --, but no commands)`);
   }
   const end = invocation.arguments.length - command.length;
   const given = invocation.arguments.slice(0, end);
   if (given.length > 0 && variables.length > 0) {
-    throw fail(`${BAD_NUMBER} (found conflicting environment key)`);
+    throw badArguments(`${BAD_NUMBER} (found conflicting environment key)`);
   }
   const words = [...variables, ...given];
   const [key, rangeEnd] = words;
-  if (key === undefined) throw fail(BAD_NUMBER);
+  if (key === undefined) throw badArguments(BAD_NUMBER);
   const { options } = invocation;
   const prefix = options.boolean('prefix');
   if (prefix && words.length === 2) {
-    throw fail('`range_end` and `--prefix` are mutually exclusive');
+    throw badArguments('`range_end` and `--prefix` are mutually exclusive');
   }
   const range = words.length === 2 && rangeEnd !== undefined ? { end: rangeEnd } : {};
   return {
