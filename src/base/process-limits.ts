@@ -58,7 +58,7 @@ const LEAST_MEMORY_BYTES = 128 << 20;
 
 /**
  * A limit for something kept in memory: `usualBytes`, or less in a small container, where it may take this share of the
- * available memory. All such limits together must leave space for the program itself, which needs 80 MB.
+ * available memory. All such limits together must leave enough for the program itself, which needs 80 MB.
  */
 export function memoryLimitBytes(usualBytes: number, share: number): number {
   const memoryBytes = Math.max(availableMemoryBytes(), LEAST_MEMORY_BYTES);

@@ -5,7 +5,7 @@ const MIN_SHARE_MS = knob('time-share.MIN_SHARE_MS', 4, [0]);
 const MAX_SHARE_MS = knob('time-share.MAX_SHARE_MS', 20, [0]);
 /** Ends a turn whose steps take too little time to reach the time limit. */
 const MAX_STEPS_PER_TURN = knob('time-share.MAX_STEPS_PER_TURN', 64, [1, 2]);
-relate('a turn has space for a step', () => MAX_STEPS_PER_TURN.value >= 1);
+relate('a turn allows at least one step', () => MAX_STEPS_PER_TURN.value >= 1);
 
 /**
  * Gives work that must keep up with writers as much time in each turn of the event loop as everything else has taken.

@@ -53,7 +53,7 @@ export class TurnQueue {
     return this.#waiting.length > 0 || (this.#isScheduled && this.#doneInTurn >= this.#perTurn);
   }
 
-  /** Runs `action` at once if this turn has space for it, otherwise after those that wait. */
+  /** Runs `action` at once if this turn is below its limit, otherwise after those that wait. */
   run(action: () => void): void {
     if (this.isBusy) {
       this.add(action);

@@ -138,7 +138,7 @@ export interface Config {
 
   /** Size limit of the store (2 GiB by default); negative: no limit. */
   readonly quotaBackendBytes: number;
-  /** Memory limit of the key index; absent or 0: by the machine's memory; negative: no limit. */
+  /** Memory limit of the key index; 0: by the machine's memory; negative: no limit. */
   readonly quotaMemoryBytes: number;
   /** Limits of watches, leases, users, roles and waiting locks; absent ones have their defaults. */
   readonly clientLimits?: Partial<ClientLimits>;
@@ -150,9 +150,9 @@ export interface Config {
   readonly compactionBatchLimit: number;
   readonly compactionSleepIntervalMs: number;
   readonly autoCompaction: AutoCompaction;
-  /** The shortest time between two comparisons of the members' keys; absent: 5 minutes; 0: never. */
+  /** The shortest time between two comparisons of the members' keys; 0: never. */
   readonly stateCheckIntervalMs: number;
-  /** The time between two checks of all checksums of the store; absent: a day; 0: never. */
+  /** The time between two checks of all checksums of the store; 0: never. */
   readonly scrubIntervalMs: number;
   /** How often the leader compares the data of all members; 0: never. */
   readonly corruptCheckTimeMs: number;

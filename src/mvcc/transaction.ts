@@ -22,7 +22,7 @@ const MAX_CHECKED_CHANGES = 1000;
 
 /** A range with so many keys is deleted in runs. For fewer, a run costs more than it saves. */
 const MIN_RUN_KEYS = knob('transaction.MIN_RUN_KEYS', 256, [1, 1, 3]);
-/** A run of single keys gets its space in advance, without knowing how many will follow. */
+/** A run of single keys gets its memory in advance, without knowing how many will follow. */
 const MAX_OPEN_RUN_KEYS = knob('transaction.MAX_OPEN_RUN_KEYS', 4096, [1, 2]);
 
 const extended = (span: KeySpan, { key }: Pick<KeyChange, 'key'>): KeySpan =>

@@ -159,7 +159,7 @@ function handleAppendResponse(core: RaftCore, progress: Progress, response: Mess
     announce(core, index);
     return;
   }
-  // There is space for more messages, so fill it. The loop ends, because every message uses some of the space
+  // The window allows more messages, so fill it. The loop ends, because every message uses some of the window
   // or of the log.
   while (maybeSendAppend(core, progress, false)) {}
   if (progress.id === core.leadTransferee && progress.match === core.log.lastIndex()) {

@@ -146,7 +146,7 @@ export function compare(own: Position, other: Standing): 'same' | 'behind' | 'ot
   if (ourId === '' || continues(theirs, ourId)) return 'same';
   const isAhead = (landmarks.at(-1)?.index ?? 0) > own.committedIndex;
   if (other.timeline !== undefined) return isAhead ? 'other' : 'behind';
-  // This member has no id. If it has more than we have, and yet has never been seen to serve
+  // The other member has no id. If it has more than we have, and yet has never been seen to serve
   // since this timeline began, it is left over from another one, unless a quorum has elected it.
   const isLeftOver = isAhead && !own.hasOtherServed && ours?.kind !== 'upgrade' && !history?.leads;
   return isLeftOver ? 'other' : 'same';

@@ -6,7 +6,7 @@ const MIB = 2 ** 20;
 export const LEAVES_FREE_BYTES = {
   /** The alarm: one entry, and the zeros that the WAL writes after it. */
   alarm: MIB / 2,
-  /** A truncation that frees WAL files, or a cut at a start. */
+  /** A truncation that frees WAL files, or a migration. */
   rescue: 4 * MIB,
   /** A rewrite whose size is known exactly, or a file of the backup. LevelDB can still write its memtables. */
   table: 8 * MIB,

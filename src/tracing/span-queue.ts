@@ -66,7 +66,7 @@ export class SpanQueue {
     this.#collector = dependencies.collector;
   }
 
-  /** Whether there is space for the spans of another call. Check this before creating them. */
+  /** Whether the spans of another call fit into the queue. Check this before creating them. */
   admits(): boolean {
     if (this.#waiting.length < MAX_WAITING) return true;
     this.#dropped++;

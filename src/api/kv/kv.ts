@@ -137,7 +137,7 @@ class KvHandlers {
       server.access.checkPut(server.callers.of(context), request);
       server.tenantQuotas.checkPut(server.callers.of(context), request);
     };
-    if (!this.#hasCapacity(putCost(request), responder, checkAll)) return;
+    if (!this.#hasSpace(putCost(request), responder, checkAll)) return;
     checkPutRequest(request);
     this.#checkQuotas(context, {
       limits: (quotas, caller) => quotas.checkPut(caller, request),
@@ -173,7 +173,7 @@ class KvHandlers {
       server.access.checkTxn(server.callers.of(context), request);
       server.tenantQuotas.checkTxn(server.callers.of(context), request);
     };
-    if (!this.#hasCapacity(txnCost(request), responder, checkAll)) return;
+    if (!this.#hasSpace(txnCost(request), responder, checkAll)) return;
     checkTxnRequest(request, server.options.maxTxnOps);
     if (isReadOnlyTxn(request)) {
       this.#readOnlyTxn(request, responder, context);
@@ -276,7 +276,7 @@ class KvHandlers {
    * Returns false if the store has no space for the write. The call is then refused, after the NOSPACE alarm is
    * raised. The alarm stops all writes, so only a write that `check` would accept may raise it.
    */
-  #hasCapacity(costBytes: number, responder: Responder, check: () => void): boolean {
+  #hasSpace(costBytes: number, responder: Responder, check: () => void): boolean {
     const server = this.#server;
     if (server.quota.hasSpaceFor(costBytes)) return true;
     check();

@@ -197,7 +197,7 @@ export class WatchOutbox implements TurnMember {
     waiting.run = undefined;
   }
 
-  /** Call it when the client has read and there is space again. */
+  /** Call it when the client has read and can take more. */
   drained(): void {
     this.#isFull = false;
   }

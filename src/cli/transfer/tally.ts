@@ -23,7 +23,7 @@ interface Named {
   readonly values: Values | undefined;
 }
 
-/** Counts keys, and remembers the first ones for a report. Kinds of objects share the space evenly, and Events come last. */
+/** Counts keys, and remembers the first ones for a report. Kinds of objects share the list evenly, and Events come last. */
 export class Tally {
   count = 0;
   readonly #kinds = new Map<string, Named[]>();

@@ -379,7 +379,7 @@ export class Compactor {
   }
 
   /**
-   * Makes changes to the store as soon as it has space and no entry is being applied. They are made in the step of the
+   * Makes changes to the store as soon as it is not full and no entry is being applied. They are made in the step of the
    * last check: in the next one, an entry may have begun, and the changes would become part of it.
    */
   private async write(change: () => void): Promise<void> {

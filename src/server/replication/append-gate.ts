@@ -54,7 +54,7 @@ export interface AppendGateDependencies {
  * 1. The first append that does not fit waits here with a few that follow it, and then the leader's stream is paused.
  * 2. What arrives beyond those is dropped. Each append is answered as an empty one at the place where the waiting
  *    ones begin. A rejection would make the leader send everything again at once.
- * 3. When there is space, Raft takes the waiting appends and the stream continues. If any were dropped, Raft rejects
+ * 3. When the waiting appends fit, Raft takes them and the stream continues. If any were dropped, Raft rejects
  *    an empty one that follows them, and the leader sends them again.
  */
 export class AppendGate {
@@ -112,7 +112,7 @@ export class AppendGate {
     node.step(createMessage({ ...first, entries: [], commit: this.#commit }));
   }
 
-  /** Gives Raft the next waiting append if there is space now, and returns whether it has. */
+  /** Gives Raft the next waiting append if it fits now, and returns whether it has. */
   admitNext(): boolean {
     const first = this.#waiting[0];
     if (first === undefined) return false;

@@ -21,7 +21,7 @@ const ENTRIES_PER_CLOCK_READ = knob('apply-queue.ENTRIES_PER_CLOCK_READ', 32, [1
  * - `idle`: nothing is to be applied. Only in this state does a new message start the loop.
  * - `between entries`: the loop runs. Whatever it calls may make Raft hand over more entries.
  * - `in entry`: an entry is open, for one call or for several turns.
- * - `paused`: the loop goes on in a later turn, or when the backend has space.
+ * - `paused`: the loop goes on in a later turn, or when the backend's write buffer is not full.
  * - `awaits WAL`: the next entry must be durable here first.
  */
 type State = 'idle' | 'between entries' | 'in entry' | 'paused' | 'awaits WAL';

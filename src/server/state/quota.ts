@@ -103,7 +103,7 @@ export class Quota {
     return 'the key index has reached its quota of memory (--quota-memory-bytes)';
   }
 
-  /** The error for a request without space. */
+  /** The error for a request that does not fit. */
   refusal(): EtcdError {
     return new EtcdError('NoSpace', this.explanation);
   }

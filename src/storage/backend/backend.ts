@@ -305,7 +305,7 @@ export class Backend {
   }
 
   /**
-   * Resolves when there is space and no entry is being applied, or when the store has failed (then a put
+   * Resolves when the write buffer is not full and no entry is being applied, or when the store has failed (then a put
    * throws).
    */
   whenNotFull(): Promise<void> {

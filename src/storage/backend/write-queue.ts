@@ -287,7 +287,7 @@ export class WriteQueue {
     return resume;
   }
 
-  /** Resolves when there is space and no entry is being applied, or when the queue has stopped. */
+  /** Resolves when the queue is not full and no entry is being applied, or when the queue has stopped. */
   whenNotFull(): Promise<void> {
     const canAcceptWork = !this.isFull && !this.#isEntryOpen;
     if (canAcceptWork || this.#failure !== undefined) return Promise.resolve();
