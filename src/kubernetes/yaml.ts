@@ -71,7 +71,7 @@ function toNodes(root: Value): Node {
     }
     const count = isList(value) ? value.length : Object.keys(value).length;
     if (count > 0 && depth >= MAX_DEPTH) throw new YamlError('it is nested too deeply');
-    indent(Math.max(count - 1, 0), depth);
+    indent(count, depth);
     if (isList(value))
       return Object.assign(new YAMLSeq(), { items: value.map((item) => toNode(item, depth + 1)) });
     const items = Object.keys(value)

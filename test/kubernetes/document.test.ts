@@ -176,6 +176,8 @@ test('a value that is too deep, or too long once it is indented, is refused', ()
     assert.throws(() => toYaml(nested(190, long)), /too long/);
     assert.deepEqual(parse(toYaml(nested(60, long))), nested(60, long));
   }
+  const chain = JSON.parse(`${'{"a":'.repeat(48)}1${'}'.repeat(48)}`);
+  assert.throws(() => toYaml(nested(150, Array(500).fill(chain))), /too long/);
   assert.throws(() => toYaml(nested(9, 'a\n'.repeat(2_000_000))), /too long/);
 });
 
