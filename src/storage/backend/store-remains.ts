@@ -46,7 +46,7 @@ export class StoreRemains {
   readonly #metadataFiles: DatabaseRemains;
   readonly #checksums = new RecordChecksums();
   /** The newest write of each key outside the key bucket. A member has these in memory too. */
-  readonly #small = new Map<string, Verified>();
+  #small = new Map<string, Verified>();
   /**
    * A kill can leave a revision uncommitted, and another entry then reuses it. This holds the sequence number of the
    * copied record.
@@ -212,8 +212,8 @@ export class StoreRemains {
 
   /** Replaces the small records that a migration has left with the revisions. */
   async #readMetadata(isOptional: boolean): Promise<void> {
-    const [originals, originalIndex] = [new Map(this.#small), this.index];
-    this.#small.clear();
+    const [originals, originalIndex] = [this.#small, this.index];
+    this.#small = new Map();
     let end = Number.POSITIVE_INFINITY;
     for await (const write of this.#isStrict ? this.#metadataWrites() : []) {
       if (this.#isBeyondRevisions(write)) end = Math.min(end, write.sequence);
@@ -222,7 +222,7 @@ export class StoreRemains {
       if (write.sequence < end) this.#takeSmall(write);
     // The migration of a store of format 0 may have been interrupted, and the store used again.
     this.#isSplit = !isOptional || (this.#small.size > 0 && this.index >= originalIndex);
-    if (!this.#isSplit) for (const [name, write] of originals) this.#small.set(name, write);
+    if (!this.#isSplit) this.#small = originals;
   }
 
   async *#metadataWrites(): AsyncGenerator<Verified> {
