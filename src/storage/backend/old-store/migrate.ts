@@ -49,6 +49,8 @@ export async function migrate(path: string, dependencies: MigrationDependencies)
   const { disk, logger } = dependencies;
   await assertNotInUse(path, disk);
   const manifest = new ManifestReader(disk, path);
+  // On a full disk, the lock needs the block of this text file.
+  await disk.removeTree(join(path, COPY, 'LOG'));
   await whileLocked(manifest, async () => {
     const { format, copyBytes } = await measure(path, dependencies);
     if (format === DATA_FORMAT) return;
