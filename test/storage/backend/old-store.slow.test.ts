@@ -1,7 +1,15 @@
 /** An old store opens by one copy, and one of today's format is never copied. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
@@ -15,6 +23,7 @@ import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
+import { mountedDirectory } from '../../support/tmpfs.js';
 import { ObservedDisk } from '../support/observed-disk.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 import { inLevel, LEFTOVERS, OLD_STORES, putChecked } from './old-store.js';
@@ -120,6 +129,15 @@ for (const [name, damage, change] of DAMAGE) {
   });
 }
 
+test('format 3 without checksums and without the number of its format is not taken for format 0', async (t) => {
+  const path = await storeOf(t, LEFTOVERS['revisions without checksums']);
+  await inLevel(path, (store) => store.del(FORMAT_KEY));
+  await assert.rejects(checkOpening(path, dependencies), BackendCorruptError);
+  const metadata = filesOf(join(path, 'metadata'));
+  await assert.rejects(open(path), BackendCorruptError);
+  assert.deepEqual(filesOf(join(path, 'metadata')), metadata);
+});
+
 /** Copies of the store, as a kill or a power failure before each step leaves it. */
 async function interruptions(t: TestContext, path: string, losesPower: boolean) {
   const copies: string[] = [];
@@ -173,13 +191,18 @@ for (const name of ['format 0', 'format 1'] as const) {
     const path = copies.find((copy) => existsSync(join(copy, 'metadata'))) ?? assert.fail();
     await inLevel(path, async (store) => {
       await store.put(Buffer.from('\x07later'), Buffer.from('yes'));
+      await store.del(LEASE);
+      await store.compactRange(Buffer.of(0), Buffer.of(255));
       await store.put(Buffer.from('\x0aconsistent_index'), encodeNumber(ENTRIES + 1));
     });
     await using salvaged = await open(join(temporaryDirectory(t), 'salvaged'));
-    await new StoreRemains(path, true, dependencies).read(salvaged);
+    const remains = new StoreRemains(path, true, dependencies);
+    await remains.read(salvaged);
+    assert.ok(remains.isWhole);
     await using migrated = await open(path);
     for (const backend of [salvaged, migrated]) {
       assert.equal(backend.getSync('lease', Buffer.from('later'))?.toString(), 'yes');
+      assert.equal(backend.getSync('lease', LEASE.subarray(1)), undefined);
       assert.equal(backend.consistentIndex, ENTRIES + 1);
     }
   });
@@ -288,6 +311,22 @@ test('after a disk was full at any step of the switch, LevelDB does not open the
     }
     await assertMigrates(path);
   }
+});
+
+test('after a kill just after the switch, the store opens on a disk without a free byte', async (t) => {
+  const volume = mountedDirectory(t, 'size=16m');
+  if (volume === undefined) return;
+  const original = await storeOf(t, OLD_STORES['format 1'], 3000);
+  await inLevel(original, async () => {});
+  const path = join(volume, 'backend');
+  const disk = new ObservedDisk((operation) => {
+    if (operation.startsWith(`remove ${join(original, 'MANIFEST')}`))
+      cpSync(original, path, { recursive: true });
+  });
+  await (await open(original, disk)).close();
+  assert.ok(existsSync(join(path, 'rewriting/copy')));
+  assert.throws(() => writeFileSync(join(volume, 'filler'), Buffer.alloc(16 << 20)), /ENOSPC/);
+  await assertMigrates(path, 3000);
 });
 
 test('a store that is in use is not migrated, and nobody can open it during the copy', async (t) => {

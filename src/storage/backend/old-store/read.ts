@@ -109,5 +109,9 @@ async function readRecords(
   }
   const numberOf = (key: Buffer): number =>
     decodeNumber(get(Buffer.concat([Buffer.of(BUCKET_PREFIXES.meta), key])));
-  return { format, consistentIndex: numberOf(CONSISTENT_INDEX_KEY), term: numberOf(TERM_KEY) };
+  const consistentIndex = numberOf(CONSISTENT_INDEX_KEY);
+  // Otherwise a store of format 3 that lacks checksums, and has lost the number of its format, would pass for format 0.
+  if (count > 0 && consistentIndex === 0)
+    throw new BackendCorruptError('backend: the store has keys, but no consistent index');
+  return { format, consistentIndex, term: numberOf(TERM_KEY) };
 }
