@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { promisify } from 'node:util';
 import type { Backup } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
@@ -44,12 +45,7 @@ export interface CheckResults {
 export async function readAnything(server: HealthSource, isSerializable: boolean): Promise<void> {
   if (!isSerializable) {
     if (server.outOfServiceReason) throw new Error(server.outOfServiceReason);
-    await new Promise<void>((resolve, reject) => {
-      server.linearizableRead((error) => {
-        if (error === null) resolve();
-        else reject(error);
-      });
-    });
+    await promisify(server.linearizableRead.bind(server))();
   }
   await server.store.whenReadable();
   server.store.range({ start: '', end: '', limit: 1 });

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import type { TxnRequest } from '../../proto/generated/etcdserverpb.js';
 import { checkRevision, type KvorumServer, supports } from '../../server/index.js';
 import type { CallContext } from '../../transport/index.js';
@@ -22,9 +23,7 @@ export function checkForOlderMembers(
   const ops = areRangesKept === false ? [...request.success, ...request.failure] : [];
   const ranges = ops.flatMap((op) => op.requestRange ?? []).filter((range) => range.revision > 0);
   if (ranges.length === 0 && isPermitted(server, request, context)) return undefined;
-  return new Promise<void>((resolve, reject) => {
-    server.linearizableRead((error) => (error === null ? resolve() : reject(error)));
-  }).then(() => {
+  return promisify(server.linearizableRead.bind(server))().then(() => {
     checkTxn(server, request, context);
     const { revision, compactedRevision } = server.store;
     for (const range of ranges) checkRevision(range, revision, compactedRevision);
