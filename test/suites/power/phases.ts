@@ -60,8 +60,10 @@ export const PHASES = {
   'migration of the format': {
     isInStart: true,
     windowMs: 200,
-    begin: (machine) => untilInStart(machine, () => isMigrating(machine) && machine.hasOpenData()),
-    wasHit: isMigrating,
+    // From here on the scratch directory is durable, so it is still there after the failure.
+    begin: (machine) =>
+      untilInStart(machine, () => hasScratch(machine, 'copy/CURRENT') && machine.hasOpenData()),
+    wasHit: (machine) => hasScratch(machine),
   },
   defragmentation: {
     isInStart: false,
@@ -129,6 +131,6 @@ async function fillDisk(machine: PoweredMachine): Promise<void> {
   });
 }
 
-function isMigrating({ dataDirectory }: PoweredMachine): boolean {
-  return existsSync(`${backendDirectory(dataDirectory)}/rewriting`);
+function hasScratch({ dataDirectory }: PoweredMachine, name = ''): boolean {
+  return existsSync(`${backendDirectory(dataDirectory)}/rewriting/${name}`);
 }
