@@ -53,7 +53,8 @@ export async function openLevel(
     valueEncoding: 'buffer',
     createIfMissing: !mustExist,
     cacheSize: options.cacheSizeBytes,
-    writeBufferSize: options.memtableBytes,
+    // For an option that is undefined, the binding uses uninitialized memory, not its default.
+    writeBufferSize: options.memtableBytes ?? 4 << 20,
     maxFileSize: options.tableBytes ?? MAX_TABLE_BYTES,
     maxOpenFiles: MAX_OPEN_TABLES,
     // The quota limits the stored size, which should reflect the size of the data.
