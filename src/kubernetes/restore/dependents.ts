@@ -130,8 +130,7 @@ export class Dependents {
   #addName({ resource, namespace, name }: Address, createRevision: number): void {
     const [, set, ordinal] = /^(.*)-(\d+)$/.exec(`${namespace}/${name}`) ?? [];
     if (set === undefined) return;
-    if (resource === 'pods/')
-      this.#ordinals.set(set, (this.#ordinals.get(set) ?? new Set<number>()).add(Number(ordinal)));
+    if (resource === 'pods/') this.#ordinals.getOrInsert(set, new Set()).add(Number(ordinal));
     if (resource !== 'persistentvolumeclaims/') return;
     for (const each of setsOfClaim(name)) {
       const pod = `${namespace}/${each}-${ordinal}`;
