@@ -60,10 +60,10 @@ export const PHASES = {
   'migration of the format': {
     isInStart: true,
     windowMs: 200,
-    // From here on the scratch directory is durable, so it is still there after the failure.
-    begin: (machine) =>
-      untilInStart(machine, () => hasScratch(machine, 'copy/CURRENT') && machine.hasOpenData()),
-    wasHit: (machine) => hasScratch(machine),
+    begin: (machine) => untilInStart(machine, () => isMigrating(machine) && machine.hasOpenData()),
+    // An early failure can take the scratch directory with it.
+    wasHit: (machine) =>
+      isMigrating(machine) || !existsSync(`${backendDirectory(machine.dataDirectory)}/metadata`),
   },
   defragmentation: {
     isInStart: false,
@@ -131,6 +131,6 @@ async function fillDisk(machine: PoweredMachine): Promise<void> {
   });
 }
 
-function hasScratch({ dataDirectory }: PoweredMachine, name = ''): boolean {
-  return existsSync(`${backendDirectory(dataDirectory)}/rewriting/${name}`);
+function isMigrating({ dataDirectory }: PoweredMachine): boolean {
+  return existsSync(`${backendDirectory(dataDirectory)}/rewriting`);
 }

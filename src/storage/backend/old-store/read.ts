@@ -110,7 +110,7 @@ async function readRecords(
   const numberOf = (key: Buffer): number =>
     decodeNumber(get(Buffer.concat([Buffer.of(BUCKET_PREFIXES.meta), key])));
   const consistentIndex = numberOf(CONSISTENT_INDEX_KEY);
-  // A store of format 3 without checksums looks like format 0 if it has lost its format record. Its index is in the metadata.
+  // A store of format 3 without checksums looks like format 0 if it has lost its format record, but has no index here.
   if (count > 0 && consistentIndex === 0)
     throw new BackendCorruptError('backend: the store has keys, but no consistent index');
   return { format, consistentIndex, term: numberOf(TERM_KEY) };
