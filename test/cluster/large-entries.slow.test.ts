@@ -13,7 +13,7 @@ import type { Init } from '../../src/proto/wire.js';
 import { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
 import { isFull, sized } from '../support/size.js';
-import { waitUntil } from '../support/wait.js';
+import { PATIENCE_MS, waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import { seed } from './support/run.js';
@@ -71,7 +71,7 @@ class Board {
     const { client } = this.anyMember();
     const stamp = ++this.stamp;
     const value = Buffer.from(String(stamp));
-    const options = { timeoutMs: 5000 };
+    const options = { timeoutMs: PATIENCE_MS };
     const put = (fields: object) =>
       client.call(
         KV.methods.txn,
@@ -106,7 +106,7 @@ class Board {
   private async read(): Promise<void> {
     const { client } = this.anyMember();
     const range = (fields: Init<RangeRequest>) =>
-      client.call(KV.methods.range, { ...ALL, ...fields }, { timeoutMs: 5000 });
+      client.call(KV.methods.range, { ...ALL, ...fields }, { timeoutMs: PATIENCE_MS });
     const { kvs, count, header } = await range({ serializable: this.dice.chance(50) });
     const revision = header?.revision ?? 0;
     assert.ok(count === 0 || count === KEYS, `${count} keys at ${revision}`);
@@ -124,10 +124,11 @@ class Board {
   private async watch(seen: SeenEvents): Promise<void> {
     const { client } = this.anyMember();
     const stream = client.watch({ ...ALL, startRevision: seen.last + 1, prevKv: true });
-    await stream.stream.until(
-      () => stream.stream.ending !== undefined,
-      this.dice.between(300, 3000),
-    );
+    const hasEnded = () => stream.stream.ending !== undefined;
+    await stream.stream.until(hasEnded, this.dice.between(300, 3000));
+    // On a busy machine, the first events take longer than that.
+    const hasNews = () => stream.responses.some((each) => each.events.length > 0 || each.canceled);
+    if (this.told === 0) await stream.stream.until(() => hasEnded() || hasNews(), PATIENCE_MS);
     stream.cancel();
     for (const response of stream.responses) this.told += seen.take(response);
     await delay(20);
@@ -188,7 +189,11 @@ test('members are killed while they change thousands of keys at once', async (co
     await waitUntil('more writes', () => board.writes >= wanted);
     await victim.start();
   }
-  await waitUntil('reads and writes', () => board.writes > 5 && board.reads > 5 && board.told > 0);
+  for (let count = 1; count <= 6; count++) {
+    await waitUntil(`write ${count}`, () => board.writes >= count);
+    await waitUntil(`read ${count}`, () => board.reads >= count);
+  }
+  await waitUntil('events', () => board.told > 0);
   await board.stop();
   context.diagnostic(`${board.writes} writes, ${board.reads} reads, ${board.told} revisions told`);
   await requireAgreement(cluster);
