@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { backendDirectory } from '../../../src/base/layout.js';
+import { backendDirectory, METADATA_DIRECTORY } from '../../../src/base/layout.js';
 import { Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
+import { SCRATCH } from '../../../src/storage/backend/level-start.js';
 import type { GrpcCallOptions } from '../../support/grpc.js';
 import { until, waitUntil } from '../../support/wait.js';
 import type { PoweredMachine } from './machine.js';
@@ -43,10 +44,7 @@ export const PHASES = {
   'creation of the store': {
     isInStart: true,
     windowMs: 40,
-    begin: (machine) => {
-      const current = join(backendDirectory(machine.dataDirectory), 'CURRENT');
-      return untilInStart(machine, () => existsSync(current));
-    },
+    begin: (machine) => untilInStart(machine, () => backendHas(machine, 'CURRENT')),
     wasHit: (machine) => !machine.hasLogged('kvstore restored'),
   },
   restart: start,
@@ -63,7 +61,8 @@ export const PHASES = {
     begin: (machine) => untilInStart(machine, () => isMigrating(machine) && machine.hasOpenData()),
     // An early failure can take the scratch directory with it.
     wasHit: (machine) =>
-      isMigrating(machine) || !existsSync(`${backendDirectory(machine.dataDirectory)}/metadata`),
+      !machine.hasLogged(READY) &&
+      (isMigrating(machine) || !backendHas(machine, METADATA_DIRECTORY)),
   },
   defragmentation: {
     isInStart: false,
@@ -131,6 +130,10 @@ async function fillDisk(machine: PoweredMachine): Promise<void> {
   });
 }
 
-function isMigrating({ dataDirectory }: PoweredMachine): boolean {
-  return existsSync(`${backendDirectory(dataDirectory)}/rewriting`);
+function backendHas({ dataDirectory }: PoweredMachine, name: string): boolean {
+  return existsSync(join(backendDirectory(dataDirectory), name));
+}
+
+function isMigrating(machine: PoweredMachine): boolean {
+  return backendHas(machine, SCRATCH);
 }
