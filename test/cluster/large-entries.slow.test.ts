@@ -185,19 +185,22 @@ test('members are killed while they change thousands of keys at once', async (co
       continue;
     }
     await victim.kill();
-    const wanted = board.writes + dice.below(4);
-    await waitUntil('more writes', () => board.writes >= wanted);
+    await waitFor(board, 'writes', board.writes + dice.below(4));
     await victim.start();
   }
-  for (let count = 1; count <= 6; count++) {
-    await waitUntil(`write ${count}`, () => board.writes >= count);
-    await waitUntil(`read ${count}`, () => board.reads >= count);
-  }
+  await waitFor(board, 'writes', 6);
+  await waitFor(board, 'reads', 6);
   await waitUntil('events', () => board.told > 0);
   await board.stop();
   context.diagnostic(`${board.writes} writes, ${board.reads} reads, ${board.told} revisions told`);
   await requireAgreement(cluster);
 });
+
+/** Waits for one at a time, so that a busy machine only has to make progress. */
+async function waitFor(board: Board, kind: 'writes' | 'reads', total: number): Promise<void> {
+  for (let count = 1; count <= total; count++)
+    await waitUntil(`${count} ${kind}`, () => board[kind] >= count);
+}
 
 /** All members have the same keys and the same leases, with the same keys attached. */
 async function requireAgreement(cluster: Cluster): Promise<void> {
